@@ -3,7 +3,7 @@ import type { RunnerConfig } from '../config.ts'
 import { readIdentity } from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
 import type { AppTransport } from './app-client.ts'
-import { enroll } from './enroll.ts'
+import { enroll, type ManualKey } from './enroll.ts'
 import { runAgent } from './start.ts'
 
 /** The app's URL in the enrolment record. It never resolves, so `slipway runner start` cannot reach anything with it. */
@@ -31,23 +31,26 @@ export async function runEmbeddedRunner(
   log: Log,
   signal: AbortSignal,
 ): Promise<void> {
-  const { transport } = app
+  await enrollEmbedded(app, config, keys, ({ page, title, publicKey }) =>
+    log.warn(`add the deploy key "${title}" without write access at ${page}: ${publicKey}`),
+  )
+  log.info(`watching ${config.repositories.join(', ')} for pull requests`)
+  await runAgent(config, keys, log, signal, app.transport)
+}
+
+/** Enrols for those repositories in `runner.yaml` that the runner is not enrolled for yet. */
+export async function enrollEmbedded(
+  app: EmbeddedApp,
+  config: RunnerConfig,
+  keys: Keystore,
+  onManualKey: (key: ManualKey) => void,
+): Promise<void> {
   // One token each, because GitHub allows a deploy key on only one repository.
   for (const repository of config.repositories) {
     if (await isEnrolled(app, keys, repository)) continue
-    await enroll({
-      app: EMBEDDED_APP,
-      token: await app.createToken(repository),
-      name: RUNNER_NAME,
-      config,
-      keys,
-      transport,
-      onManualKey: ({ page, title, publicKey }) =>
-        log.warn(`add the deploy key "${title}" without write access at ${page}: ${publicKey}`),
-    })
+    const token = await app.createToken(repository)
+    await enroll({ app: EMBEDDED_APP, token, name: RUNNER_NAME, config, keys, transport: app.transport, onManualKey })
   }
-  log.info(`watching ${config.repositories.join(', ')} for pull requests`)
-  await runAgent(config, keys, log, signal, transport)
 }
 
 /** Both sides must have the record. The app lacks it after a revocation, or if its database was replaced. */

@@ -7,6 +7,19 @@ import type { RunnerConfig } from '../config.ts'
 import { gitKeyFile, IDENTITY_FILE, readIdentity, SIGNING_KEY_FILE, type RunnerIdentity } from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
 
+/** A deploy key that the user must add, and the page for it. */
+export interface ManualKey {
+  readonly page: string
+  readonly title: string
+  readonly publicKey: string
+}
+
+/** The key by which the app knows this runner, if it has ever tried to enrol. */
+export async function publicSigningKey(keys: Keystore): Promise<string | undefined> {
+  const pem = keys.read(SIGNING_KEY_FILE)
+  return pem === undefined ? undefined : (await signerFrom(pem)).publicKey
+}
+
 /**
  * Enrols with a one-time token: generates the runner's signing key and a read-only Git key, sends both public keys to
  * the app, and pins the app's key. Enrolling with another token adds repositories.
@@ -20,7 +33,7 @@ export async function enroll(input: {
   readonly keys: Keystore
   readonly transport?: AppTransport
   /** Called for each repository to which the user must add the Git key, because the app has no permission to. */
-  readonly onManualKey?: (key: { readonly page: string; readonly title: string; readonly publicKey: string }) => void
+  readonly onManualKey?: (key: ManualKey) => void
 }): Promise<RunnerIdentity> {
   const { app, token, name, keys } = input
   const before = readIdentity(keys)

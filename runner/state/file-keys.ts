@@ -87,6 +87,11 @@ export function fileLanKeys(
       removePair('deploy-key')
       return deployKey()
     },
+    replaceDeployKey(pair) {
+      if (pair === undefined) return removePair('deploy-key')
+      write('deploy-key', pair.privateKey)
+      write('deploy-key.pub', `${pair.publicKey}\n`)
+    },
     pendingDeployKey,
     async nextDeployKey(rotation) {
       // After an interrupted switch, the leftover next key is already the current deploy key.

@@ -12,6 +12,8 @@ export interface LanKeys {
    * registered. After that, only a rotation replaces it.
    */
   deployKeyToRegister(): Promise<SshKeyPair>
+  /** Stores a deploy key that was generated elsewhere, or deletes the stored one. */
+  replaceDeployKey(pair: SshKeyPair | undefined): void
   /** The fingerprint of the deploy key that is known to be registered with the forge, if any. */
   registeredKey(): string | undefined
   recordRegisteredKey(fingerprint: string): void

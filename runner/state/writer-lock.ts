@@ -9,6 +9,8 @@ import { LOCAL_REPOSITORY } from './stored-clusters.ts'
 export interface WriterLock extends Disposable {
   /** Increases with every lock of this cluster. Scripts on a host reject a lower fence than the last one seen. */
   readonly fence: number
+  /** Makes later locks exceed a fence that hosts have seen from another machine, whose clock may have been ahead. */
+  raiseFence(seen: number): void
 }
 
 /**
@@ -34,7 +36,11 @@ export function lockWriter(keys: Keystore, cluster: string, now: number): Writer
     database.exec('COMMIT')
     const since = new Date(now).toISOString()
     keys.write(`${name}.json`, `${JSON.stringify({ pid: process.pid, fence, since })}\n`)
-    return { fence, [Symbol.dispose]: () => database.close() }
+    return {
+      fence,
+      raiseFence: (seen) => void database.prepare('UPDATE fence SET value = max(value, ?)').run(seen),
+      [Symbol.dispose]: () => database.close(),
+    }
   } catch (error) {
     database.close()
     throw error

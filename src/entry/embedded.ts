@@ -1,10 +1,13 @@
+import type { App } from '../app/app.ts'
 import { findRepositories } from '../app/repository/find-repositories.ts'
 import { createToken } from '../app/runner-api/enroll-runner.ts'
 import { keys, type RunnerDocument } from '../app/state/documents.ts'
 import { Problem } from '../core/model/problem.ts'
 import type { Log } from '../ports/log.ts'
 import { type AppConfig, readConfig } from './config.ts'
-import { serve } from './node.ts'
+import { openApp, serve } from './node.ts'
+import { fetchTrusting } from './private-ca.ts'
+import { wireHandler } from './wire-app.ts'
 
 const LOOPBACK = /^(?:localhost|127(?:\.\d+){3}|::1)$/
 
@@ -34,11 +37,28 @@ export function readEmbeddedConfig(environment: Parameters<typeof readConfig>[0]
 /** Starts the app, and gives a runner in this process what it needs to enrol and to poll. */
 export async function serveEmbedded(config: AppConfig, log: Log) {
   const serving = await serve(config, log)
-  const { app } = serving
   const { host, port } = serving.address
   return {
     url: `${config.tls ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}`,
-    transport: (url: URL, init: RequestInit): Promise<Response> => serving.handle(new Request(url, init)),
+    ...runnerAccess(serving.app, (request) => serving.handle(request)),
+    [Symbol.asyncDispose]: () => serving.stop(),
+  }
+}
+
+/** Like {@link serveEmbedded}, but it does not listen, and leaves its tasks to the next start. */
+export async function openEmbedded(config: AppConfig, log: Log) {
+  const built = await openApp(config, log)
+  const handler = wireHandler(built.app, config, { fetchTrusting })
+  return {
+    app: built.app,
+    ...runnerAccess(built.app, async (request) => handler.fetch(request)),
+    [Symbol.asyncDispose]: () => built.close(),
+  }
+}
+
+function runnerAccess(app: App, handle: (request: Request) => Promise<Response>) {
+  return {
+    transport: (url: URL, init: RequestInit): Promise<Response> => handle(new Request(url, init)),
     async enrolledRepositories(runner: string): Promise<readonly string[]> {
       const stored = (await app.store.get<RunnerDocument>(keys.runner(runner)))?.value
       return stored === undefined || stored.revoked !== undefined ? [] : stored.repositories.map(({ id }) => id)
@@ -46,6 +66,5 @@ export async function serveEmbedded(config: AppConfig, log: Log) {
     async createToken(repository: string): Promise<string> {
       return (await createToken(app, await findRepositories(app, [repository]))).token
     },
-    [Symbol.asyncDispose]: () => serving.stop(),
   }
 }

@@ -145,6 +145,7 @@ interface Site<App, Driver = SimForge> extends AsyncDisposable {
   /** The requests to Proxmox and their responses, in order. */
   readonly proxmox: readonly Exchange[]
   readonly enrolmentToken: string
+  readonly adminToken: string
   /** The app's secrets, by name. */
   readonly appSecrets: Readonly<Record<string, string>>
   /** File with the arguments and the environment of every git, ssh and helm that was started. */
@@ -432,6 +433,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
     proxmox,
     admin,
     enrolmentToken: token,
+    adminToken,
     appSecrets,
     spied,
     kindsDone: () => [...done].toSorted(),

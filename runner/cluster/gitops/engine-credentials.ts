@@ -1,6 +1,8 @@
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { isRecord } from '../../../src/core/model/conditions.ts'
 import { type AgeKeyPair, ageRecipient } from '../../../src/secrets/age.ts'
+import type { SshKeyPair } from '../../../src/secrets/ssh-key.ts'
+import { readAnySshKey } from '../../../src/secrets/ssh-key-of-type.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
 
@@ -47,22 +49,34 @@ async function credentials(lan: Lan, ageIdentity?: string): Promise<readonly Kub
 
 /** Matches age identities, one per line. Any other content of the file is ignored. */
 const IDENTITY = /^AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]+$/gm
-/** Passed in place of the identities to find the Secret key that holds them. */
-const PLACEHOLDER = 'AGE-IDENTITIES'
+/** Passed in place of a key to find the field of the Secret that holds it. */
+const PLACEHOLDER = 'KEY-PLACEHOLDER'
 
 /** The identities in the Secret that the engine reads. */
 async function identitiesInCluster(lan: Lan, kube: KubeApi): Promise<readonly AgeKeyPair[]> {
-  for (const { apiVersion, kind, metadata, stringData } of await credentials(lan, PLACEHOLDER)) {
+  const text = await readPlaceholder(await credentials(lan, PLACEHOLDER), kube)
+  return (await Promise.all((text?.match(IDENTITY) ?? []).map(pairOf))).flat()
+}
+
+/** The deploy key in the Secret that the engine reads, unless it is missing or corrupt. */
+export async function deployKeyInCluster({ engine, spec }: Lan, kube: KubeApi): Promise<SshKeyPair | undefined> {
+  const objects = engine.credentials(spec, { deployKey: { privateKey: PLACEHOLDER, publicKey: '' } })
+  const text = await readPlaceholder(objects, kube)
+  return text === undefined ? undefined : readAnySshKey(text).catch(() => undefined)
+}
+
+/** What the cluster has in the field where these objects have the placeholder. */
+async function readPlaceholder(objects: readonly KubeObject[], kube: KubeApi): Promise<string | undefined> {
+  for (const { apiVersion, kind, metadata, stringData } of objects) {
     const { name, namespace = 'default' } = metadata
     for (const [key, text] of Object.entries(isRecord(stringData) ? stringData : {})) {
       if (typeof text !== 'string' || !text.includes(PLACEHOLDER)) continue
       const data = (await kube.get({ apiVersion, kind, namespace, name }))?.['data']
       const present = isRecord(data) ? data[key] : undefined
-      const lines = typeof present === 'string' ? Buffer.from(present, 'base64').toString('utf8').match(IDENTITY) : null
-      return (await Promise.all((lines ?? []).map(pairOf))).flat()
+      return typeof present === 'string' ? Buffer.from(present, 'base64').toString('utf8') : undefined
     }
   }
-  return []
+  return undefined
 }
 
 /** Drops a corrupt identity, because an engine rejects the whole file if it contains one. */

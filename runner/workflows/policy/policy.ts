@@ -34,7 +34,7 @@ export function policyProblems(
  */
 export function siteProblems(
   { name, machines }: Pick<ClusterSpec, 'name' | 'machines'>,
-  repository: string,
+  repository: string | undefined,
   config: RunnerConfig,
 ): readonly Problem[] {
   const hosts = machines

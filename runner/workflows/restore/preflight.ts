@@ -62,7 +62,7 @@ export function assertNoExistingCluster(spec: ClusterSpec, facts: Facts, machine
         ? `${machine} has a control plane of ${spec.name} on its disk, although its API is unreachable`
         : `${spec.name} is running: its API responds`,
     where: machine,
-    remedy: `To discard the cluster's current data, pass --over ${spec.name}.`,
+    remedy: `If only the runner was lost, run \`slipway recover ${spec.name}\`. To discard the cluster's current data, pass --over ${spec.name}.`,
     retry: 'never',
   })
 }

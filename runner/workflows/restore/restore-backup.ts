@@ -96,7 +96,13 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
 
     const { backup } = lan.distribution
     backup.assertRestorable(contents, machine)
-    if (!over) assertNoExistingCluster(spec, observed, machine, await restoreState(lan, init, contents))
+    try {
+      if (!over) assertNoExistingCluster(spec, observed, machine, await restoreState(lan, init, contents))
+    } catch (error) {
+      // The backup's keys may have been rotated since, and the next plan would deliver them to the running cluster.
+      if (observed.kubernetes !== undefined) for (const name of restoredKeys.written) keys.remove(name)
+      throw error
+    }
     const former = await formerControlPlanes(lan, contents, machine, config)
     assertNoFormerControlPlanes(spec.name, former.holding, backup.wipeControlPlaneCommand)
     const denied = [...policyProblems(whole, observed, undefined, config), ...mirrorProblems(spec, config)]

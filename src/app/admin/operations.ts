@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
 import { shortFingerprint } from '../../core/rotation/deploy-key.ts'
-import type { RepoRef } from '../../ports/forge.ts'
+import type { RepoInfo, RepoRef } from '../../ports/forge.ts'
 import type { Store } from '../../ports/store.ts'
 import type { App } from '../app.ts'
 import { findRepositories } from '../repository/find-repositories.ts'
@@ -14,6 +14,7 @@ import { createToken, revokeRunner } from '../runner-api/enroll-runner.ts'
 import { type ClusterDocument, keys, type LogDocument } from '../state/documents.ts'
 import { clusterStatus, runnerStatus } from '../status/status.ts'
 import { listAll } from '../state/update-document.ts'
+import { handOverCluster, repositoryRunners, staleDeployKeys } from './recovery.ts'
 
 /** What the operations run against. Both are opened on demand, so reading a database needs no app settings. */
 export interface AdminContext {
@@ -41,6 +42,15 @@ function operation<Input, Output>(
 }
 
 const NoInput = z.strictObject({})
+/** `repository` is `owner/name`. */
+const RecoveryTarget = z.strictObject({ repository: z.string(), cluster: z.string().regex(/^[a-z0-9-]{1,63}$/) })
+const PublicKey = z.string().regex(/^ssh-(?:ed25519|rsa) [A-Za-z0-9+/]{40,2000}={0,2}$/)
+
+async function openRepository(context: AdminContext, name: string): Promise<{ app: App; repo: RepoInfo }> {
+  const app = await context.app()
+  const [repo] = await findRepositories(app, [name])
+  return { app, repo: repo! }
+}
 
 /** Every admin operation. Inputs and results are JSON, so the CLI gets the same values in-process and over HTTP. */
 const operations = {
@@ -66,6 +76,33 @@ const operations = {
       })
     return { revoked: await revokeRunner({ store }, runner) }
   }),
+
+  'describe-recovery': operation(RecoveryTarget, async (context, { repository, cluster }) => {
+    const { app, repo } = await openRepository(context, repository)
+    const { id, fullName, git, defaultBranch } = repo
+    return {
+      repository: { id, fullName },
+      git: { sshUrl: git.sshUrl, branch: defaultBranch, knownHosts: git.knownHosts },
+      runners: await repositoryRunners(app, repo, cluster),
+    }
+  }),
+
+  'hand-over-cluster': operation(
+    RecoveryTarget.extend({ revoke: z.array(z.string()), fence: z.int().min(0), deployKey: PublicKey.optional() }),
+    async (context, { repository, ...handover }) => {
+      const { app, repo } = await openRepository(context, repository)
+      await handOverCluster(app, repo, handover)
+      return {}
+    },
+  ),
+
+  'stale-deploy-keys': operation(
+    RecoveryTarget.extend({ deployKey: PublicKey.optional() }),
+    async (context, { repository, ...inUse }) => {
+      const { app, repo } = await openRepository(context, repository)
+      return staleDeployKeys(app, repo, inUse)
+    },
+  ),
 
   'list-clusters': operation(NoInput, async (context) => ({
     clusters: await clusterStatus({ store: await context.store() }),

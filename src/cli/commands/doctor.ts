@@ -19,7 +19,7 @@ export const doctor: CommandSpec<{ readonly skipApp?: boolean }> = {
   argumentText: 'Cluster names (default: all clusters in the repository)',
   options: [['--skip-app', 'Do not contact the app, for example before it is deployed']],
   details:
-    'Checks the required binaries, `runner.yaml`, the Git remote, the app, each Proxmox connection with its token privileges and storages, SSH access to existing hosts, clock skew, and whether the VMs fit the free memory and storage. For a cluster that was created from this machine it also checks the nodes, the tailnet, services, ports between nodes, certificates, GitOps sync, SOPS decryption and GPUs. With the settings of `slipway up`, or those of `slipway serve` in the environment, it also checks the permissions and events of the GitHub App, or the token, SSH host key and branch protection on Gitea.',
+    'Checks the required binaries, `runner.yaml`, the Git remote, the app, each Proxmox connection with its token privileges and storages, SSH access to existing hosts, clock skew, whether backups are copied off this machine, and whether the VMs fit the free memory and storage. For a cluster that was created from this machine it also checks the nodes, the tailnet, services, ports between nodes, certificates, GitOps sync, SOPS decryption and GPUs. With the settings of `slipway up`, or those of `slipway serve` in the environment, it also checks the permissions and events of the GitHub App, or the token, SSH host key and branch protection on Gitea.',
   output:
     "{ findings: { about: string, state: 'fine' | 'warning' | 'problem' | 'not-looked-at', what: string, remedy?: string }[] }",
   exits: { 0: 'no problems found', 1: 'problems found' },
@@ -103,7 +103,7 @@ async function checkMachines(
   config: RunnerConfig,
   show: (found: readonly Finding[]) => void,
 ): Promise<void> {
-  const { diagnoseCluster, providers, withLan } = await import('../../../runner/index.ts')
+  const { backupFindings, diagnoseCluster, providers, withLan } = await import('../../../runner/index.ts')
   // The state directory may belong to another user.
   const state = await runCheck('state', async () => {
     await withLan(config, spec, { fence: 0 }, async (lan) => {
@@ -113,6 +113,7 @@ async function checkMachines(
         return []
       })
       show(failure)
+      show(await backupFindings(lan, config.state))
     })
     return []
   })

@@ -113,6 +113,11 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./backup/restore.ts')).backupRestore,
   },
   {
+    name: 'recover',
+    summary: "Manage a running cluster again after the runner's machine was lost",
+    load: async () => (await import('./recover.ts')).recover,
+  },
+  {
     name: 'volumes list',
     summary: 'List the volumes that are kept after their claims were deleted',
     load: async () => (await import('./volumes/list.ts')).volumesList,

@@ -47,7 +47,7 @@ export interface Dialog {
 /** The width of the line and the symbols on the left. */
 const GUTTER_COLUMNS = 3
 
-export function openDialog({ terminal, globals, print, printError }: Call<unknown>): Dialog {
+export function openDialog({ terminal, globals, print, printError }: Call<unknown>, title = 'slipway setup'): Dialog {
   const interactive = terminal.interactive && !globals.json
   // With --json, standard output is reserved for the result.
   const write = globals.json ? printError : print
@@ -55,7 +55,7 @@ export function openDialog({ terminal, globals, print, printError }: Call<unknow
     (log: (text: string) => void, sign: string) =>
     (text: string): void =>
       interactive ? log(wrap(visible(text), terminal.columns - GUTTER_COLUMNS)) : write(`${sign}${visible(text)}\n`)
-  if (interactive) clack.intro('slipway setup')
+  if (interactive) clack.intro(title)
   return {
     interactive,
     async text({ message, flag, given, initial, example, validate }) {

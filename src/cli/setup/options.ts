@@ -37,6 +37,7 @@ export interface SetupOptions {
   readonly firstId?: string
   readonly engine?: string
   readonly recovery?: string
+  readonly backups?: string
 }
 
 export const SETUP_OPTIONS = [
@@ -89,4 +90,8 @@ export const SETUP_OPTIONS = [
   ['--first-id <id>', 'First of three consecutive VM ids (default: the first free ones from 401)'],
   ['--engine <engine>', 'GitOps engine: `flux`, `argocd` or `fleet` (default: flux)'],
   ['--recovery <recipient>', 'Public age key for recovering secrets and backups (default: generate a key pair)'],
+  [
+    '--backups <where>',
+    'Where backups are copied: a mounted directory, a bucket such as `https://s3.example.org/home-etcd`, or `none` (default: none)',
+  ],
 ] as const

@@ -1,33 +1,28 @@
-import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, relative, resolve } from 'node:path'
+import { existsSync, writeFileSync } from 'node:fs'
 import { type Keystore, type ProxmoxConnection, type RunnerConfig, siteKey } from '../../../runner/index.ts'
 import { STARTER } from '../../../templates/starters/cluster.ts'
 import { starterPolicy } from '../../../templates/starters/repository.ts'
 import { POLICY_FILE, yamlNames } from '../../core/layout.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
-import { git, gitLine } from '../../forge/local/git.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
 import type { Call } from '../call.ts'
 import { init } from '../commands/init.ts'
 import { RECOVERY_FILE } from '../secrets/recovery-key.ts'
 import { clustersIn, readCluster, readClusters, type Workspace } from '../workspace/clusters.ts'
-import { runnerYaml, settingsFor } from '../workspace/runner-yaml.ts'
 import { cancelled, type Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
 import { proposeProxmoxCluster } from './proxmox-cluster.ts'
 import { connectProxmox } from './proxmox-connection.ts'
+import type { Site } from './site.ts'
+import { writeRunnerFile } from './write-runner-file.ts'
 
-export interface SetupContext {
+export interface SetupContext extends Site {
   readonly call: Call<SetupOptions>
   readonly dialog: Dialog
   readonly workspace: Workspace
-  readonly keys: Keystore
   /** `owner/name` */
   readonly repository: string
-  readonly runnerFile: string
-  /** The content of `runnerFile`, if it exists. */
-  readonly runner: RunnerConfig | undefined
   readonly publicUrl: string | undefined
 }
 
@@ -35,8 +30,7 @@ export interface SetupContext {
 export async function writeRepositoryFiles(
   context: SetupContext,
 ): Promise<{ readonly spec: ClusterSpec; readonly written: readonly string[] }> {
-  const { call, dialog, workspace, keys, runner, runnerFile, repository } = context
-  const { root } = workspace.copy
+  const { call, dialog, workspace, keys, runner, repository } = context
   const present = await clustersIn(workspace)
   const name = call.args[0] ?? present[0] ?? STARTER.name
   const connections: Record<string, ProxmoxConnection> = {}
@@ -51,30 +45,19 @@ export async function writeRepositoryFiles(
     written.push(...(await runInit(context, name, machines)))
   }
   const spec = await readCluster(workspace, name)
-  if (runner === undefined) {
-    // The stored token belongs to one connection. `doctor` reports any others as missing.
-    const connection = Object.values(spec.providers)[0]?.connection
-    if (connection !== undefined) connections[connection] ??= await connectProxmox(call, dialog, keys, connection)
-    const fromFile = (path: string): string => relative(resolve(runnerFile, '..'), path)
-    const portable = Object.entries(connections).map(
-      ([key, one]) => [key, { ...one, tokenFile: fromFile(one.tokenFile) }] as const,
-    )
-    const site = {
-      app: context.publicUrl,
-      state: fromFile(keys.directory),
-      proxy: call.options.proxy,
-      repositories: [repository],
-      ...(await settingsFor(spec, Object.fromEntries(portable))),
-    }
-    await ignoreRunnerFile(root, runnerFile)
-    writeFileSync(runnerFile, runnerYaml(site), { flag: 'wx', mode: 0o600 })
-    written.push(relative(root, runnerFile))
-  } else warnAboutRunner(dialog, runner, repository, name)
+  if (runner === undefined) written.push(await writeRunnerFile(context, spec, connections))
+  else warnAboutRunner(dialog, runner, repository, name)
+  if (runner !== undefined && call.options.backups !== undefined)
+    dialog.warn(`--backups is ignored, because ${runner.file} is kept. See docs/how-to/back-up-and-restore.md.`)
 
   const machines = spec.machines.map(
     (machine) =>
       `${machine.name.padEnd(5)} ${machine.address}${machine.kind === 'vm' ? `  VM ${machine.vmid} on ${machine.node}` : ''}`,
   )
+  if (runner === undefined && present.includes(name))
+    dialog.warn(
+      `If ${name} is already running and its runner was lost, continue with: ${call.invocation} recover ${name}`,
+    )
   dialog.done(`Cluster ${name}:\n${machines.join('\n')}`)
   if (written.length > 0) dialog.done(`Wrote ${summarize(written)}`)
   if (written.includes(RECOVERY_FILE))
@@ -185,15 +168,6 @@ async function runInit(
     remedy: 'Run this again with other answers.',
     retry: 'never',
   })
-}
-
-/** A repository that already has a cluster may not ignore `runner.yaml`. `info/exclude` needs no commit. */
-async function ignoreRunnerFile(root: string, file: string): Promise<void> {
-  const path = relative(root, file)
-  if (path.startsWith('..') || (await git(root, 'check-ignore', '--quiet', path)).ok) return
-  const exclude = resolve(root, (await gitLine(root, 'rev-parse', '--git-path', 'info/exclude')) ?? '.git/info/exclude')
-  mkdirSync(dirname(exclude), { recursive: true })
-  appendFileSync(exclude, `\n/${path}\n`)
 }
 
 function warnAboutRunner(dialog: Dialog, runner: RunnerConfig, repository: string, cluster: string): void {

@@ -1,43 +1,19 @@
-import { existsSync } from 'node:fs'
-import { relative, resolve, sep } from 'node:path'
-import { fileKeystore } from '../../../runner/index.ts'
-import { Problem } from '../../core/model/problem.ts'
-import { noOrigin } from '../../forge/local/index.ts'
-import { writeOriginRecord } from '../../forge/local/origin-record.ts'
-import { openWorkingCopy, writablePath } from '../../forge/local/working-copy.ts'
+import { relative, resolve } from 'node:path'
 import { type Call, shellQuote } from '../call.ts'
 import { doctor } from '../commands/doctor.ts'
-import { openWorkspace, resolveWorkingDirectory } from '../workspace/clusters.ts'
-import { findRunnerConfig } from '../workspace/runner-file.ts'
-import { type AppSettings, createAppSecrets, openAppSettings, storedMode } from './app-settings.ts'
+import { openWorkspace } from '../workspace/clusters.ts'
+import { type AppSettings, storedMode } from './app-settings.ts'
 import { openDialog } from './dialog.ts'
-import { connectForge } from './forges/index.ts'
 import { MODES, type SetupOptions } from './options.ts'
 import { writeRepositoryFiles } from './repository-files.ts'
+import { connectApp, openSite } from './site.ts'
 
 /** Each phase stores its result and is skipped if that exists, so an interrupted run can be repeated. */
 export async function runSetup(call: Call<SetupOptions>): Promise<number> {
   const { options, globals, terminal, print, json } = call
-  // Without --known-hosts, because the forge may report another SSH address than `origin` suggests.
-  const copy = await openWorkingCopy(resolveWorkingDirectory(globals, terminal))
-  const { root, origin } = copy
-  if (origin === undefined) throw noOrigin(root, copy)
-  const runnerFile =
-    globals.config === undefined ? writablePath(root, 'runner.yaml') : resolve(terminal.cwd, globals.config)
-  const runner =
-    globals.config === undefined || existsSync(runnerFile) ? await findRunnerConfig(root, globals, terminal) : undefined
-  const keys = fileKeystore(runner?.state ?? writablePath(resolve(runnerFile, '..'), '.slipway'))
-  // Before any secret is written, so that `git add` can never pick one up.
-  if (keys.directory.startsWith(`${root}${sep}`)) await keys.readOrCreate('.gitignore', async () => '*\n')
-
+  const site = await openSite(call)
+  const { origin, keys } = site
   const dialog = openDialog(call)
-  if (options.proxy !== undefined && !/^socks5h?:\/\/[\w.-]+:\d+$/.test(options.proxy))
-    throw new Problem({
-      code: 'cli.option',
-      what: '--proxy must have the form socks5h://HOST:PORT',
-      remedy: 'Put a proxy that needs a password in runner.yaml instead.',
-      retry: 'never',
-    })
   dialog.done(`Repository ${origin.host}/${origin.path}, from origin`)
   const mode = await dialog.select({
     message: 'Where should the app run?',
@@ -46,22 +22,11 @@ export async function runSetup(call: Call<SetupOptions>): Promise<number> {
     choices: MODES,
     initial: 'up',
   })
-  const settings = await openAppSettings(keys, mode)
-  await writeOriginRecord(root, await connectForge(call, dialog, settings, origin))
+  const settings = await connectApp(call, dialog, site, mode)
   const workspace = await openWorkspace(globals, terminal)
-  await createAppSecrets(keys, settings)
   const publicUrl = settings.get('SLIPWAY_PUBLIC_URL')
   const repository = (workspace.copy.origin ?? origin).path
-  const { spec, written } = await writeRepositoryFiles({
-    call,
-    dialog,
-    workspace,
-    keys,
-    repository,
-    runnerFile,
-    runner,
-    publicUrl,
-  })
+  const { spec, written } = await writeRepositoryFiles({ ...site, call, dialog, workspace, repository, publicUrl })
 
   dialog.close(`Running ${call.invocation} doctor`)
   let checked = {}

@@ -8,6 +8,7 @@ interface RunnerSettings {
   readonly app?: string | undefined
   readonly state: string
   readonly proxy?: string | undefined
+  readonly backups?: { readonly copyTo: string }
   readonly repositories?: readonly string[]
   readonly clusters: readonly string[]
   readonly connections?: Readonly<Record<string, ProxmoxConnection>>
@@ -24,6 +25,7 @@ const FOOTER = ` ssh: { agent: true } # also log in with the keys in your ssh-ag
 const COMMENTS = new Map(
   Object.entries({
     state: 'keys, journal and run logs; never commit it',
+    copyTo: 'every encrypted backup is also copied here',
     tokenFile: 'one line: USER@REALM!TOKENID=UUID, mode 0600',
     check: 'fingerprint (with sha256), ca (with file) or system',
     sha256: 'Proxmox: node → System → Certificates',

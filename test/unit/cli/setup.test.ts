@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -268,4 +268,20 @@ test('setup takes an existing GitHub App and existing hosts', async () => {
     connections: {},
     allow: { hosts: ['10.4.0.77'] },
   })
+})
+
+test('setup writes where backups are copied into runner.yaml, and rejects a directory that does not exist', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  const settings = async (where: string) => {
+    rmSync(place.path('runner.yaml'), { force: true })
+    expect(await place.setup([...proxmox(), '--backups', where])).toMatchObject({ status: 0 })
+    return readRunnerConfig(place.path('runner.yaml'))
+  }
+  expect(await place.problem([...proxmox(), '--backups', 'unmounted'])).toMatchObject({ code: 'cli.option' })
+  expect((await settings('.git')).backups).toEqual({ copyTo: place.path('.git') })
+  expect((await settings('https://s3.example.org/home-etcd')).allow.buckets).toEqual([
+    'https://s3.example.org/home-etcd',
+  ])
+  expect((await settings('none')).backups).toBeUndefined()
 })

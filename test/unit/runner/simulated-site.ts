@@ -323,6 +323,7 @@ async function memoryKeys(site: Awaited<ReturnType<typeof newSshKey>>): Promise<
     site: async () => site,
     deployKey: async () => deployKey,
     deployKeyToRegister: async () => deployKey,
+    replaceDeployKey: () => undefined,
     pendingDeployKey: async () => undefined,
     nextDeployKey: () => newSshKey('home'),
     switchDeployKey: async () => undefined,

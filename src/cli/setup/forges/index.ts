@@ -72,7 +72,7 @@ export async function connectForge(
   return { forge, ...(await setups[forge].connect(call, dialog, settings, target)) }
 }
 
-function urlError(text: string): string | undefined {
+export function urlError(text: string): string | undefined {
   return /^(?:https:\/\/[\w.-]+|http:\/\/(?:localhost|127\.0\.0\.1))(?::\d+)?(?:\/[\w./-]*)?$/.test(text) &&
     URL.canParse(text)
     ? undefined

@@ -1,0 +1,121 @@
+import type { ManualKey, RecoveryProposal } from '../../../runner/index.ts'
+import type { RepositoryRunner, StaleDeployKeys } from '../../app/admin/recovery.ts'
+import { formatMinute } from '../../core/model/backup-state.ts'
+import { visible } from '../../core/report/escape.ts'
+import { count, headline } from '../../core/report/plan-summary.ts'
+import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
+import type { RemoteAddress } from '../../forge/local/remote-address.ts'
+import { sshFingerprint } from '../../secrets/ssh-key.ts'
+import { deployKeyPage } from '../workspace/deploy-key-page.ts'
+import type { PreparedSite } from './prepare-site.ts'
+
+/** What the recovery has found and is about to do. */
+export function proposalText(input: {
+  readonly cluster: string
+  readonly takenAt: string
+  readonly proposal: RecoveryProposal
+  readonly lost: readonly RepositoryRunner[]
+  readonly hasApp: boolean
+}): string {
+  const { facts, machines, deployKey } = input.proposal
+  const nodes = count(Object.keys(facts.kubernetes?.nodes ?? {}).length, 'node')
+  const keys = ['admin credentials', deployKey && 'deploy key', facts.gitops?.recipient && 'age keys'].filter(Boolean)
+  return text([
+    `${input.cluster} is running with ${nodes}. The backup is from ${formatMinute(input.takenAt)}.`,
+    ...machines.map((machine) => {
+      if (machine.state !== 'reached') return `! ${machine.name}: ${machine.why}`
+      const { name, newHostKey } = machine
+      return `✔ ${name} accepts the login${newHostKey === undefined ? '' : `; its host key is newer than the backup: ${newHostKey}`}`
+    }),
+    '',
+    'No host is changed and no data is restored. The recovery will:',
+    `  - store the cluster's current ${keys.join(', ')} on this machine`,
+    ...input.lost.map((runner) => `  - revoke runner ${describeRunner(runner)}`),
+    ...(input.hasApp ? ['  - enrol this machine, and hold any pending change until it is approved again'] : []),
+  ])
+}
+
+interface Result {
+  readonly invocation: string
+  readonly origin: RemoteAddress | undefined
+  readonly site: PreparedSite
+  readonly spec: ClusterSpec
+  readonly recovered: RecoveryProposal
+  readonly revoked: readonly string[]
+  /** The repository's other runners that stay enrolled. */
+  readonly kept: readonly RepositoryRunner[]
+  readonly stale: StaleDeployKeys | undefined
+  readonly keysToAdd: readonly ManualKey[]
+}
+
+/** The outcome, and what is left for the user to do. */
+export async function resultText(result: Result): Promise<string> {
+  const { invocation, site, spec, recovered, revoked, kept, keysToAdd } = result
+  const { plan, problems } = recovered
+  const next = { up: 'up', separate: 'runner start', none: `status ${spec.name}` }[site.mode]
+  return text([
+    '',
+    `✔ This machine manages ${spec.name} again.`,
+    ...revoked.map((name) => `✔ Revoked runner ${name}.`),
+    ...kept.flatMap((runner) =>
+      warning(
+        `Runner ${describeRunner(runner)} is still enrolled`,
+        `If it is lost too: ${invocation} runner revoke ${runner.name}`,
+      ),
+    ),
+    ...(await staleKeyLines(result)),
+    ...keysToAdd.flatMap(({ page, title, publicKey }) =>
+      warning(
+        'The runner cannot read the repository yet',
+        `Add the deploy key "${title}" without write access at ${page}: ${publicKey}`,
+      ),
+    ),
+    ...(plan === undefined || plan.steps.length === 0
+      ? []
+      : warning(
+          `${spec.name} differs from its spec: ${headline(plan)}`,
+          `Nothing was applied. See: ${invocation} plan ${spec.name}`,
+        )),
+    ...problems.flatMap(({ what, remedy }) => warning(what, remedy)),
+    ...(site.generated
+      ? warning(
+          `${site.config.file} is new and allows only the machines of ${spec.name}`,
+          'Add anything else that the old one allowed.',
+        )
+      : []),
+    ...warning(
+      "The lost machine's disk holds keys that still work",
+      'If someone else may have it, replace them: docs/how-to/recover-a-lost-runner.md',
+    ),
+    '',
+    `Next: ${invocation} ${next}`,
+  ])
+}
+
+async function staleKeyLines({ origin, stale, spec, recovered, keysToAdd }: Result): Promise<readonly string[]> {
+  if (stale?.keys?.length === 0 || (stale === undefined && spec.gitops.engine === 'none')) return []
+  if (stale !== undefined && stale.keys !== null)
+    return [
+      `! Nothing uses these deploy keys any more. Delete them at ${stale.page}`,
+      ...stale.keys.map(({ title, fingerprint }) => `    ${title}  ${fingerprint}`),
+    ]
+  const inUse = [recovered.deployKey ?? [], keysToAdd.map(({ publicKey }) => publicKey)].flat()
+  const except = inUse.length === 0 ? '' : `, except ${(await Promise.all(inUse.map(sshFingerprint))).join(' and ')}`
+  return warning(
+    "Slipway cannot list the repository's deploy keys",
+    `Delete those of ${spec.name} and of the lost runner${except}: ${stale?.page ?? deployKeyPage(origin)}`,
+  )
+}
+
+function describeRunner({ name, lastSeen }: RepositoryRunner): string {
+  return `${name} (last seen ${lastSeen === undefined ? 'never' : formatMinute(lastSeen)})`
+}
+
+function warning(what: string, remedy: string | undefined): readonly string[] {
+  return [`! ${what}`, ...(remedy === undefined ? [] : [`  → ${remedy}`])]
+}
+
+/** Key titles and the hosts' messages are untrusted. */
+function text(lines: readonly string[]): string {
+  return lines.map((line) => `${visible(line)}\n`).join('')
+}

@@ -1,0 +1,148 @@
+import { statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import {
+  enrolledFor,
+  fileKeystore,
+  fileStream,
+  lockRunner,
+  type ManualKey,
+  openBackup,
+  publicSigningKey,
+  recoverCluster,
+} from '../../../runner/index.ts'
+import type { RepositoryRunner } from '../../app/admin/recovery.ts'
+import { clusterFile, yamlNames } from '../../core/layout.ts'
+import { Problem } from '../../core/model/problem.ts'
+import { git, gitLine } from '../../forge/local/git.ts'
+import type { Call } from '../call.ts'
+import { readIdentityFile } from '../commands/backup/identity-file.ts'
+import { assertCanPrompt, confirm } from '../output/confirm.ts'
+import { openWorkspace, readCluster, readClusters } from '../workspace/clusters.ts'
+import { openRecoveryApp } from './open-app.ts'
+import type { RecoverOptions } from './options.ts'
+import { prepareSite } from './prepare-site.ts'
+import { proposalText, resultText } from './report.ts'
+
+/** Every phase either only reads or can be repeated, so an interrupted recovery is resumed by running it again. */
+export async function runRecovery(call: Call<RecoverOptions>): Promise<number> {
+  const { options, globals, terminal, print, json } = call
+  const backup = await readBackup(call)
+  const { cluster, takenAt } = backup.manifest
+  const site = await prepareSite(call, backup.manifest)
+  const { config } = site
+  const keys = fileKeystore(config.state)
+  using _ = lockRunner(keys)
+  await using app = await openRecoveryApp(call, site, keys)
+
+  const target = { repository: site.repository, cluster }
+  const known = await app?.admin('describe-recovery', target)
+  const ownKey = await publicSigningKey(keys)
+  const others = known?.runners.filter(({ signingKey }) => signingKey !== ownKey) ?? []
+  const lost = lostRunners(others, options.revoke)
+  const revoked = lost.map(({ name }) => name)
+  const workspace = await openWorkspace(globals, terminal)
+  // The runner takes the repository's address from the app, and the machines' ownership markers contain it.
+  const copy = known === undefined ? workspace.copy : { ...workspace.copy, repository: known.git }
+  const spec = await readCluster({ ...workspace, copy }, cluster)
+  const specCommit = await mergedSpecCommit(copy.root, cluster, spec.repository.branch)
+
+  const recovered = await recoverCluster(
+    { config, spec, backup, repository: known?.repository, specCommit },
+    {
+      async confirm(proposal) {
+        print(proposalText({ cluster, takenAt, proposal, lost, hasApp: app !== undefined }))
+        if (options.yes === true) return true
+        assertCanPrompt(call, 'recover.not-confirmed', 'Pass --yes.')
+        return confirm(terminal, 'Continue?')
+      },
+      async handOver({ fence, deployKey }) {
+        await app?.admin('hand-over-cluster', { ...target, revoke: revoked, fence, deployKey })
+      },
+    },
+  )
+  if (recovered === undefined) {
+    print('Nothing was recovered.\n')
+    json({ outcome: 'declined', cluster, takenAt })
+    return 1
+  }
+
+  const { deployKey, machines, plan, problems } = recovered
+  const keysToAdd: ManualKey[] = []
+  const isEnrolled =
+    others.length < (known?.runners.length ?? 0) && enrolledFor(keys, spec.repository.sshUrl) === known?.repository.id
+  if (!isEnrolled) await app?.enroll((key) => void keysToAdd.push(key))
+  const stale = await app?.admin('stale-deploy-keys', { ...target, deployKey })
+
+  const kept = others.filter((runner) => !lost.includes(runner))
+  print(
+    await resultText({
+      invocation: call.invocation,
+      origin: copy.origin,
+      site,
+      spec,
+      recovered,
+      revoked,
+      kept,
+      stale,
+      keysToAdd,
+    }),
+  )
+  json({
+    outcome: 'recovered',
+    cluster,
+    takenAt,
+    machines,
+    revoked,
+    staleDeployKeys: stale?.keys ?? null,
+    deployKeysToAdd: keysToAdd,
+    pendingSteps: plan?.steps.map(({ id }) => id) ?? [],
+    problems,
+  })
+  return 0
+}
+
+/** Runs first, so that a wrong file or key is reported before anything is set up. */
+async function readBackup({ options, args, globals, terminal }: Call<RecoverOptions>) {
+  const file = options.from === undefined ? undefined : resolve(terminal.cwd, options.from)
+  if (file === undefined || statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
+    throw new Problem({
+      code: 'cli.argument',
+      what: file === undefined ? '--from is required' : `${file} is not a file`,
+      remedy:
+        'Pass --from FILE with a backup of the cluster, however old. If you have none, see docs/how-to/recover-a-lost-runner.md.',
+      retry: 'never',
+    })
+  const identities = await readIdentityFile(options.identity, terminal)
+  const backup = await openBackup(fileStream(file), identities, async (contents) => contents)
+  const { cluster } = backup.manifest
+  const [named] = await readClusters(await openWorkspace(globals, terminal), [args[0] ?? cluster])
+  if (named?.cluster === cluster) return backup
+  throw new Problem({
+    code: 'recover.other-cluster',
+    what: `this is a backup of "${cluster}", not of "${named?.cluster}"`,
+    remedy: 'Name that cluster, or pass another backup.',
+    retry: 'never',
+  })
+}
+
+function lostRunners(runners: readonly RepositoryRunner[], named: readonly string[] | undefined) {
+  if (named === undefined) return runners.filter(({ servedCluster }) => servedCluster)
+  const unknown = named.find((name) => name !== 'none' && !runners.some((runner) => runner.name === name))
+  if (unknown === undefined) return runners.filter(({ name }) => named.includes(name))
+  throw new Problem({
+    code: 'runner.unknown',
+    what: `--revoke names "${unknown}", which is not another runner of this repository, or is already revoked`,
+    remedy: `Leave it out. Other runners: ${runners.map(({ name }) => name).join(', ') || 'none'}.`,
+    retry: 'never',
+  })
+}
+
+/** The commit of the default branch that last changed the cluster file, unless the working tree has another version. */
+async function mergedSpecCommit(root: string, cluster: string, branch: string): Promise<string | undefined> {
+  const tip = `refs/remotes/origin/${branch}`
+  const files = yamlNames(clusterFile(cluster))
+  // In a shallow clone, the oldest commit seems to add every file.
+  if ((await gitLine(root, 'rev-parse', '--is-shallow-repository')) !== 'false') return undefined
+  if (!(await git(root, 'diff', '--quiet', tip, '--', ...files)).ok) return undefined
+  return gitLine(root, 'log', '--max-count=1', '--first-parent', '--format=%H', tip, '--', ...files)
+}

@@ -1,0 +1,9 @@
+import { test } from 'vitest'
+import { recoveryStory } from '../support/recovery-story.ts'
+import { recoveryEnvironment } from './recovery-environment.ts'
+
+test('slipway up manages a running cluster again from a backup that is older than a rotation and a join', async () => {
+  await using world = await recoveryEnvironment()
+  const start = Date.now()
+  await recoveryStory(world, (line) => console.log(`[${Math.round((Date.now() - start) / 1_000)} s] ${line}`))
+})
