@@ -70,7 +70,8 @@ test.each([
   `commonAnnotations: { ${MARK}: disabled }`,
   'configMapGenerator: [{ name: gen, literals: [a=b] }]\ngeneratorOptions: { disableNameSuffixHash: true }\nnamePrefix: a-',
 ])('finds the same objects, sizes and marks as kustomize with %j', async (fields) => {
-  await expectSameObjects({ ...BASE, 'apps/kustomization.yaml': kustomization(['../base'], fields) })
+  const { ours, real } = await buildBoth({ ...BASE, 'apps/kustomization.yaml': kustomization(['../base'], fields) })
+  expect(ours).toEqual(real)
 })
 
 const SCRIPT = 'script: |\n  echo "it\'s [\n  \techo\n'
@@ -88,10 +89,11 @@ test.each([
   ['CR', claim().replaceAll('\n', '\r')],
   ['empty documents', `---\n# nothing\n---\n${claim()}---\n`],
 ])('reads %s as kustomize does', async (_, text) => {
-  await expectSameObjects({ 'apps/kustomization.yaml': kustomization(['a.yaml']), 'apps/a.yaml': text })
+  const { ours, real } = await buildBoth({ 'apps/kustomization.yaml': kustomization(['a.yaml']), 'apps/a.yaml': text })
+  expect(ours).toEqual(real)
 })
 
-async function expectSameObjects(files: Files): Promise<void> {
+async function buildBoth(files: Files) {
   using root = mkdtempDisposableSync(join(tmpdir(), 'slipway-kustomize-'))
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(join(root.path, dirname(path)), { recursive: true })
@@ -109,6 +111,8 @@ async function expectSameObjects(files: Files): Promise<void> {
       textAt(body, 'metadata', 'annotations', MARK),
     ].join(' ')
   const expected = parseAllDocuments(built).map((document) => describe(document.toJS() as Record<string, unknown>))
-  expect(objects.map(({ body }) => describe(body)).sort()).toEqual(expected.sort())
-  expect(unresolved).toEqual([])
+  return {
+    ours: { objects: objects.map(({ body }) => describe(body)).sort(), unresolved },
+    real: { objects: expected.sort(), unresolved: [] },
+  }
 }
