@@ -12,8 +12,12 @@ import { machineStates } from '../e2e/impact.ts'
 import { CURRENT, type SlipwayProcess, unpackRelease } from './release.ts'
 import { REPOSITORY, type UpgradeSite, upgradeSite } from './upgrade-site.ts'
 
-/** The release that wrote format version 1. */
-const OLD = unpackRelease('66f5c2e')
+/** The releases that wrote format versions 1 and 2. */
+const UPGRADES = [
+  { commit: '66f5c2e', planner: 1, distribution: 'kubeadm' },
+  { commit: '66f5c2e', planner: 1, distribution: 'k3s' },
+  { commit: 'e9648db2', planner: 2, distribution: 'kubeadm' },
+]
 
 /** States in which a job makes no more progress by itself. */
 const ENDED = ['succeeded', 'stopped', 'waiting']
@@ -40,8 +44,9 @@ ${[machine('cp-1', 'control-plane', 1), ...workers.map((name, index) => machine(
     manifests: { 'https://github.com': 'http://${MIRROR_ADDRESS}/github.com' }
 `
 
-// The tests of one distribution are the consecutive stages of one upgrade.
-describe.each(['kubeadm', 'k3s'])('upgrading from 66f5c2e with a %s cluster', (distribution) => {
+// The tests of one group are the consecutive stages of one upgrade.
+describe.each(UPGRADES)('upgrading from $commit with a $distribution cluster', ({ commit, planner, distribution }) => {
+  const OLD = unpackRelease(commit)
   const built = clusterSpec(distribution, ['w-1'])
   const grown = clusterSpec(distribution, ['w-1', 'w-2'])
   let site: UpgradeSite
@@ -90,7 +95,7 @@ describe.each(['kubeadm', 'k3s'])('upgrading from 66f5c2e with a %s cluster', (d
     const runner = site.start(CURRENT, '--config', 'copy.yaml', 'runner', 'start')
     await site.waitFor('the advice', () => runner.output().includes('upgrade the app'))
     await runner.stop()
-    expect(readJob(site, queuedPullRequest)).toMatchObject({ state: 'queued', order: { planner: 1 } })
+    expect(readJob(site, queuedPullRequest)).toMatchObject({ state: 'queued', order: { planner } })
   })
 
   test('the new app reads every document and plans the queued job again', async () => {
