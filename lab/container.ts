@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { waitForSsh, type Guest, type GuestNetworkInterface } from './guest.ts'
 import { controlGroups } from './cgroups.ts'
 import { containerWorkarounds, tuneHostKernel } from './container-workarounds.ts'
+import { DEBIAN_RELEASES } from './debian-release.ts'
 import type { LabNetwork } from './network.ts'
 import { runCommand } from './command.ts'
 import type { Seed } from './seed.ts'
@@ -57,7 +58,11 @@ export async function openContainer(options: ContainerOptions): Promise<Guest> {
   // There is no IPv6 router, and each boot would wait 13 seconds for one before starting SSH.
   write('etc/systemd/network/10-cloud-init-eth0.network.d/lab.conf', '[Network]\nIPv6AcceptRA=no\n')
   // Debian's signature was verified when the lab downloaded the index, which has not left this host since.
-  write('etc/apt/sources.list', `deb [trusted=yes] ${options.debian} ${codenameOf(root)} main\n`)
+  const codename = codenameOf(root)
+  write('etc/apt/sources.list', `deb [trusted=yes] ${options.debian} ${codename} main\n`)
+  // A default cluster installs security updates. The tests on Debian 12 bring an archive with known contents instead.
+  if (codename !== DEBIAN_RELEASES['12'].codename)
+    write('etc/apt/sources.list.d/security.list', `deb ${options.debian}-security ${codename}-security main\n`)
   write('etc/lab/hardware-address', `${options.mac}\n`)
   const { files, inside } = containerWorkarounds(release(), groups.folders, folder)
   for (const { path, text, mode } of files) write(path, text, mode)

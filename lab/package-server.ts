@@ -1,5 +1,5 @@
 import { createWriteStream, existsSync, mkdirSync, renameSync, rmSync, createReadStream, statSync } from 'node:fs'
-import { createServer, type ServerResponse } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -18,10 +18,12 @@ export interface PackageServer extends AsyncDisposable {
 
 /** The path of apt's package lists. The packages themselves are in the pool. */
 const LISTS = '/debian/dists/'
+/** The security archive is small, so its signed lists are passed on unchanged. */
+const SECURITY_LISTS = '/debian-security/dists/'
 
 /**
- * Serves everything that lab machines can download: Debian's server packages at `/debian`, through the host's mirror,
- * and local directories at `/site`. Packages are cached, because a published version never changes.
+ * Serves everything that lab machines can download: Debian's server packages at `/debian` and its security archive
+ * at `/debian-security`, through the host's mirror, and local directories at `/site`. Packages are cached, because a published version never changes.
  * @param address - The listen address, on the machines' network only.
  * @param cacheDir - The package cache directory.
  * @param site - Directories to serve; the first one that has a file wins.
@@ -37,23 +39,29 @@ export async function openPackageServer(
     indexes.set(DEBIAN_RELEASES[version].codename, await debianIndex(cacheDir, mirror, version))
   const requested: string[] = []
   const server = createServer((request, response) => {
-    const path = new URL(request.url ?? '/', 'http://lab').pathname
-    const answer =
-      /(^|\/)\.\.?(\/|$)/.test(decodeURIComponent(path)) || !['GET', 'HEAD'].includes(request.method ?? '')
-        ? Promise.resolve(refuse(response, 403))
-        : path.startsWith('/site/')
-          ? (requested.push(path.slice('/site'.length)),
-            sendFile(siteFile(decodeURIComponent(path.slice('/site'.length))), response))
-          : path.startsWith(LISTS)
-            ? sendList(decodeURIComponent(path.slice(LISTS.length)), response)
-            : path.startsWith('/debian/pool/')
-              ? debian(path.slice('/debian'.length), response)
-              : Promise.resolve(refuse(response, 404))
+    const answer = route(request, response)
     answer.catch((error: unknown) => {
       if (response.headersSent) response.destroy(error instanceof Error ? error : undefined)
       else refuse(response, 502)
     })
   })
+
+  async function route({ url = '/', method = '' }: IncomingMessage, response: ServerResponse): Promise<void> {
+    const path = new URL(url, 'http://lab').pathname
+    const decoded = decodeURIComponent(path)
+    if (/(^|\/)\.\.?(\/|$)/.test(decoded) || !['GET', 'HEAD'].includes(method)) return refuse(response, 403)
+    if (path.startsWith('/site/')) {
+      requested.push(path.slice('/site'.length))
+      return sendFile(siteFile(decoded.slice('/site'.length)), response)
+    }
+    if (path.startsWith(LISTS)) return sendList(decoded.slice(LISTS.length), response)
+    if (path.startsWith(SECURITY_LISTS)) {
+      const from = await fetchFromMirror(`${mirror}${path.slice('/debian'.length)}`)
+      return pipeline(from, response.writeHead(from.statusCode ?? 502))
+    }
+    if (/^\/debian(-security)?\/pool\//.test(path)) return debian(path.slice('/debian'.length), response)
+    return refuse(response, 404)
+  }
 
   function siteFile(path: string): string {
     const files = site.map((folder) => join(folder, path))

@@ -122,7 +122,7 @@ slipway config set home gitops.interval 3s`)
   onTestFailed(() => console.log(up.screen(), gitea.log()))
   await up.shows('watching ada/homelab')
   await api('POST', `${REPOSITORY}/pulls`, { title: 'Add the home cluster', head: 'cluster', base: 'main' })
-  console.log(await comment(/a new cluster of 3 machines/))
+  console.log((await comment(/a new cluster of 3 machines/)).split('<details>')[0])
   await vi.waitFor(async () => {
     expect(await api('GET', `${REPOSITORY}/commits/cluster/status`)).toMatchObject({ state: 'success' })
     await api('GET', `${REPOSITORY}/contents/clusters/home/gitops?ref=cluster`)
