@@ -300,8 +300,14 @@ function failureParagraphs(
   return [
     ...lines,
     `${completed === 0 ? 'No step was completed' : `The ${count(completed, 'completed step')} ${completed === 1 ? 'is' : 'are'} kept`}.${remaining}`,
-    `**Next:** ${first === undefined ? '' : `${plainText(first)} Then comment `}${first === undefined ? 'comment ' : ''}\`/slipway apply\` to resume, or merge a ${pullRequestNoun(prefix)} that reverts the change.`,
+    `**Next:** ${nextAfterFailure(first, `merge a ${pullRequestNoun(prefix)} that reverts the change.`)}`,
   ]
+}
+
+function nextAfterFailure(remedy: string | undefined, revert: string): string {
+  const resume = `comment \`/slipway apply\` to resume, or ${revert}`
+  if (remedy === undefined) return resume
+  return `${plainText(remedy)} ${remedy.includes('/slipway apply') ? `Or ${revert}` : `Then ${resume}`}`
 }
 
 function describeNotStarted(steps: ClusterRunReport['steps'], progress: Progress): string {
