@@ -27,12 +27,15 @@ const action = <const K extends string, T extends object>(
   fields: { [F in keyof T]: fc.Arbitrary<T[F]> },
 ) => ({ weight, arbitrary: fc.record<T>(fields).map((value) => ({ kind, ...value })) })
 
+const Cancel = action(3, 'cancel', { who: Who, fate: Fate })
+const Change = action(5, 'change', { targets: fc.subarray([0, 1, 2], { minLength: 1 }), fate: Fate })
+
 /** The meaning of `change`, `merge` and `attempt` depends on what is destroyed. */
 const Action = fc.oneof(
   action(8, 'approve', { who: Who, fate: Fate, readMs: fc.constantFrom(0, SECOND_MS, SECOND_MS) }),
-  action(3, 'cancel', { who: Who, fate: Fate }),
+  Cancel,
   action(2, 'edit', { pick: fc.nat(3), text: fc.constantFrom('/slipway cancel home', '/slipway apply home', 'Hm') }),
-  action(5, 'change', { targets: fc.subarray([0, 1, 2], { minLength: 1 }), fate: Fate }),
+  Change,
   action(1, 'merge', { direct: fc.boolean(), fate: Fate }),
   action(5, 'attempt', {}),
   action(4, 'deliver', { reversed: fc.boolean() }),
@@ -46,7 +49,30 @@ const Action = fc.oneof(
   action(1, 'tamper', {}),
 )
 export type Action = typeof Action extends fc.Arbitrary<infer T> ? T : never
-export const Actions = fc.array(Action, { maxLength: 30, size: 'max' })
+
+/** Everyone approves, anything happens, and the rest is delivered. Single actions rarely get this close to destruction. */
+const Race = fc
+  .tuple(
+    fc.constantFrom<Fate>('now', 'late', 'late'),
+    fc.oneof(Change.arbitrary, Cancel.arbitrary),
+    fc.option(Action, { freq: 2 }),
+  )
+  .map(([fate, meanwhile, more]): Action[] => [
+    ...(['ada', 'grace'] as const).map((who) => ({ kind: 'approve', who, fate, readMs: SECOND_MS }) as const),
+    meanwhile,
+    ...(more ? [more] : []),
+    { kind: 'wait', ms: 5 * SECOND_MS },
+    { kind: 'deliver', reversed: false },
+    { kind: 'appOutage', ms: 3 * HOUR_MS },
+    { kind: 'attempt' },
+  ])
+
+export const Actions = fc
+  .array(fc.oneof({ weight: 4, arbitrary: Action.map((one) => [one]) }, { weight: 1, arbitrary: Race }), {
+    maxLength: 14,
+    size: 'max',
+  })
+  .map((groups) => groups.flat())
 
 interface Said {
   readonly id: string
