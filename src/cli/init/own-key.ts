@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
+import { resolvePath } from '../resolve-path.ts'
 import { invalidOption } from './invalid-option.ts'
 
 /** OpenSSH's default identities, in order of preference. */
@@ -20,7 +21,7 @@ export function ownPublicKey(
   if (given === 'none') return undefined
   if (given === undefined)
     return home === undefined ? undefined : firstKey(DEFAULT_FILES.map((name) => join(home, '.ssh', name)))
-  const file = resolve(cwd, home !== undefined && given.startsWith('~/') ? join(home, given.slice(2)) : given)
+  const file = resolvePath(given, cwd, home)
   const found = firstKey([`${file}.pub`, file])
   if (found !== undefined) return found
   // Do not echo the value: it may be a private key, passed by mistake.

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
 import { Problem } from '../../core/model/problem.ts'
 import type { Terminal } from '../output/terminal.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 /** The value of a variable, or the content of the file that `NAME_FILE` names. An empty variable counts as unset. */
 export function readSetting(name: string, terminal: Terminal): string | undefined {
@@ -17,9 +17,9 @@ export function readSetting(name: string, terminal: Terminal): string | undefine
 }
 
 /** The error does not quote the path, because users sometimes paste the secret in its place. */
-export function readSettingFile(setting: string, file: string, { cwd }: Terminal): string {
+export function readSettingFile(setting: string, file: string, { cwd, environment }: Terminal): string {
   try {
-    return readFileSync(resolve(cwd, file), 'utf8').trim()
+    return readFileSync(resolvePath(file, cwd, environment['HOME']), 'utf8').trim()
   } catch (error) {
     throw new Problem({
       code: 'cli.setting',

@@ -68,6 +68,8 @@ export async function checkGiteaToken(access: RepositoryAccess, role: 'write' | 
     if (status === 401) throw rejected('is invalid or was deleted', createToken)
     if (status === 404)
       throw rejected(`has no access to ${access.repository}, or that repository does not exist`, grant(role))
+    if (status === 403 && (error as Problem).what.includes('limited to public'))
+      throw rejected('is limited to public repositories', `${createToken}, and set its repository access to All`)
     const scope = status === 403 ? /(?:read|write):\w+/.exec((error as Problem).what)?.[0] : undefined
     throw scope === undefined ? error : rejected(`lacks the scope ${scope}`, createToken)
   }

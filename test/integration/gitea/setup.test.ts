@@ -114,6 +114,8 @@ test('setup stores nothing until the certificate and the token are right', async
     )
     expect(await problem(ca(), await gitea.createToken('slipway', weaker))).toMatchObject(rejected(scope))
   }
+  const publicOnly = await gitea.createToken('slipway', ['public-only', ...BOT_SCOPES])
+  expect(await problem(ca(), publicOnly)).toMatchObject(rejected('public repositories'))
   expect(existsSync(place.path('.slipway/up.env'))).toBe(false)
 
   expect(await problem(ca())).toMatchObject({ code: 'git.known-hosts', what: containing(fingerprint) })
@@ -122,6 +124,27 @@ test('setup stores nothing until the certificate and the token are right', async
     what: containing('differs'),
   })
   expect(readFileSync(place.path('.slipway/up.env'), 'utf8')).not.toContain('KNOWN_HOSTS')
+})
+
+test("setup takes the server's address in the forms that users paste, and a CA in the home directory", async () => {
+  using place = await site('Pasted.Repo')
+  await grant('Pasted.Repo', 'admin')
+  const page = `${gitea.url}/ada/pasted.repo`
+  for (const url of [new URL(gitea.url).host, `${page}/`, `${page}.git`, `${gitea.url}/api/v1`]) {
+    const argv = ['setup', '--forge', 'gitea', '--forge-url', url, '--forge-ca=~/tls/ca.pem', '--json']
+    const { json } = await slipway(place.folder, argv, { environment: { HOME: home, SLIPWAY_GITEA_TOKEN: bot.token } })
+    // The host key is the next question.
+    expect(json).toMatchObject([{ problems: [{ code: 'git.known-hosts' }] }])
+    const settings = place.path('.slipway/up.env')
+    expect(parseEnv(readFileSync(settings, 'utf8'))).toMatchObject({ SLIPWAY_GITEA_URL: gitea.url })
+    rmSync(settings)
+  }
+})
+
+test("setup proposes the subpath of an HTTPS remote as part of the server's address", async () => {
+  using place = temporaryRepository(`${gitea.url}/git/ada/homelab.git`)
+  const { out } = await slipway(place.folder, ['setup', '--forge', 'gitea', ...ca()])
+  expect(out).toContain(`${gitea.url}/git/ada/homelab/settings/collaboration`)
 })
 
 test('after setup, other commands know the CA, the SSH address and its host key', async () => {

@@ -1,9 +1,9 @@
-import { resolve } from 'node:path'
 import { Problem } from '../../../core/model/problem.ts'
 import { knownHostsSetting } from '../../../entry/forges/definition.ts'
 import { checkGitlabToken, ensureGitlabWebhook } from '../../../forge/gitlab/setup.ts'
 import { knownHosts } from '../../../forge/local/known-hosts.ts'
 import type { Call } from '../../call.ts'
+import { resolvePath } from '../../resolve-path.ts'
 import { newToken } from '../../session/up-settings.ts'
 import type { AppSettings } from '../app-settings.ts'
 import type { Dialog } from '../dialog.ts'
@@ -36,7 +36,7 @@ async function connectGitlab(
       given: globals.knownHosts,
       validate: (text) => (text === '' ? 'must be the path of a file in known_hosts format' : undefined),
     })
-    hostKeys = knownHosts(origin.host, resolve(terminal.cwd, file))
+    hostKeys = knownHosts(origin.host, resolvePath(file, terminal.cwd, terminal.environment['HOME']))
   }
   const stored = settings.get('SLIPWAY_GITLAB_TOKEN')
   let token = stored

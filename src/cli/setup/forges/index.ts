@@ -1,6 +1,6 @@
 import { forgeAt, HOSTED_FORGES, type HostedForgeName } from '../../../core/forges.ts'
 import type { OriginRecord } from '../../../forge/local/origin-record.ts'
-import type { RemoteAddress } from '../../../forge/local/remote-address.ts'
+import { ownerAndName, type RemoteAddress } from '../../../forge/local/remote-address.ts'
 import type { Call } from '../../call.ts'
 import type { AppSettings } from '../app-settings.ts'
 import type { Dialog } from '../dialog.ts'
@@ -39,11 +39,15 @@ export async function connectForge(
     ...answer('--forge', options.forge?.toLowerCase().replace(/^forgejo$/, 'gitea') ?? forgeAt(host), storedForge),
     choices: CHOICES,
   })
+  // Only GitLab has nested groups. Elsewhere, more parts in the remote's path are the server's subpath.
+  const repository = forge === 'gitlab' ? origin.path : ownerAndName(origin)
+  const serverOf = (text: string): string => serverUrl(text, repository)
+  const givenUrl = options.forgeUrl ?? (forgeAt(host) && host)
   const url = await dialog.text({
     message: 'What is its web address?',
-    ...answer('--forge-url', options.forgeUrl ?? (forgeAt(host) && `https://${host}`), storedUrl),
-    initial: `https://${host}`,
-    validate: urlError,
+    ...answer('--forge-url', givenUrl && serverOf(givenUrl), storedUrl),
+    initial: serverOf(origin.webUrl),
+    validate: (text) => urlError(serverOf(text)),
   })
   const publicUrl =
     settings.mode === 'up'
@@ -65,11 +69,20 @@ export async function connectForge(
   })
   const target: ForgeTarget = {
     origin,
-    url: url.replace(/\/+$/, ''),
+    url: serverOf(url),
     publicUrl: publicUrl?.replace(/\/+$/, ''),
     deployKeys,
   }
   return { forge, ...(await setups[forge].connect(call, dialog, settings, target)) }
+}
+
+/** The server's address from a bare host, or from the URL of the repository or of the API. */
+function serverUrl(text: string, repository: string): string {
+  const url = (text.includes('://') ? text : `https://${text}`).replace(/\/+$/, '')
+  const page = url.replace(/\.git$/, '')
+  return page.toLowerCase().endsWith(`/${repository.toLowerCase()}`)
+    ? page.slice(0, -repository.length - 1)
+    : url.replace(/\/api\/v\d$/, '')
 }
 
 export function urlError(text: string): string | undefined {
