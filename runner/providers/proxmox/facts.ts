@@ -14,6 +14,7 @@ import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { templateFacts } from './template-facts.ts'
 import { readCapacity } from './capacity.ts'
 import { proxmoxApi } from './connect.ts'
+import { readNodes } from './nodes.ts'
 import { tagFacts } from './tag-vm.ts'
 
 /** Maximum number of stray VMs reported. More indicate a mistake that the user must investigate anyway. */
@@ -60,6 +61,8 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inv
         vms.set(machine.name, vm && vmFacts(spec, connection, machine, vm))
       }
       strays.push(...straysOf(spec, connection, here, present))
+      const missing = here.filter(({ name }) => vms.has(name) && vms.get(name) === undefined)
+      await assertNodesExist(connection, missing, api)
       const unreachableNodes = new Set(unread.values())
       const reachableMachines = here.filter(({ node }) => !unreachableNodes.has(node))
       Object.assign(images, await imagesOf(spec, connection, reachableMachines, lan))
@@ -95,6 +98,19 @@ async function temporaryFailure(read: () => Promise<void>): Promise<Problem | un
     if (!(error instanceof Problem) || error.retry === 'never') throw error
     return error
   }
+}
+
+/** Proxmox reports an unknown node as a failed host name lookup, and for a clone not before the apply. */
+async function assertNodesExist(connection: string, machines: readonly VirtualMachine[], api: ProxmoxApi): Promise<void> {
+  if (machines.length === 0) return
+  const known = (await readNodes(api)).map(({ node }) => node).toSorted()
+  const unknown = machines.find(({ node }) => !known.includes(node))
+  if (unknown === undefined) return
+  throw new Problem({
+    code: 'plan.provider-unreadable',
+    what: `Proxmox "${connection}" has no node "${unknown.node}", only ${known.join(', ')}`,
+    retry: 'later',
+  })
 }
 
 function vmFacts(spec: ClusterSpec, connection: string, machine: VirtualMachine, vm: ProxmoxVm): VmFacts {

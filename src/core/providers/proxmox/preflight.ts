@@ -161,7 +161,7 @@ function checkConnections(facts: Facts, missing: readonly VmView[]): readonly Pr
       {
         code: 'plan.provider-unreadable',
         what: `cannot plan ${listNames(names)}: ${error}`,
-        remedy: `Check that Proxmox is up and that \`connections.${connection}.url\` in runner.yaml is correct (\`slipway doctor\` tests it), then plan again.`,
+        remedy: `Check that Proxmox is up, and that \`connections.${connection}.url\` in runner.yaml and \`node\` in the spec are correct (\`slipway doctor\` tests them), then plan again.`,
         retry: 'later',
       },
     ]
