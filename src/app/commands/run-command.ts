@@ -41,7 +41,7 @@ export async function runCommand(
     app.log.info('ignored a command from a user without write permission', {
       repo: repo.id,
       number,
-      level: user.level,
+      permission: user.level,
     })
     return
   }
