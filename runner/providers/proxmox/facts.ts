@@ -101,7 +101,11 @@ async function temporaryFailure(read: () => Promise<void>): Promise<Problem | un
 }
 
 /** Proxmox reports an unknown node as a failed host name lookup, and for a clone not before the apply. */
-async function assertNodesExist(connection: string, machines: readonly VirtualMachine[], api: ProxmoxApi): Promise<void> {
+async function assertNodesExist(
+  connection: string,
+  machines: readonly VirtualMachine[],
+  api: ProxmoxApi,
+): Promise<void> {
   if (machines.length === 0) return
   const known = (await readNodes(api)).map(({ node }) => node).toSorted()
   const unknown = machines.find(({ node }) => !known.includes(node))

@@ -16,7 +16,7 @@ type Access = Parameters<typeof checkGiteaToken>[0]
 type Role = Parameters<typeof checkGiteaToken>[1]
 
 const FINGERPRINT_HINT =
-  "On the server, `ssh-keygen -lf FILE` shows the true one: FILE is data/ssh/gitea.rsa.pub for Gitea's built-in SSH server, or /etc/ssh/ssh_host_*_key.pub."
+  "On the server, `ssh-keygen -lf FILE` shows the true one: FILE is data/ssh/gitea.rsa.pub for Gitea's built-in SSH server, /data/ssh/ssh_host_ed25519_key.pub in its Docker image, or /etc/ssh/ssh_host_ed25519_key.pub."
 
 export const gitea: ForgeSetup = {
   choice: 'Gitea or Forgejo',

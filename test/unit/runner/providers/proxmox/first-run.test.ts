@@ -179,18 +179,21 @@ describe('a resize', () => {
   })
 })
 
-test.each(['image: debian-13', 'template: 9000'])('a plan names the nodes if `node` is misspelled (%s)', async (source) => {
-  await using site = await vmSite()
-  await createTemplate(site)
-  expect(await livePlan(site, clusterText({ source }).replace('node: pve1', 'node: PVE1'))).toEqual({
-    problems: [
-      expect.objectContaining({
-        code: 'plan.provider-unreadable',
-        what: expect.stringContaining('no node "PVE1", only pve1, pve2'),
-      }),
-    ],
-  })
-})
+test.each(['image: debian-13', 'template: 9000'])(
+  'a plan names the nodes if `node` is misspelled (%s)',
+  async (source) => {
+    await using site = await vmSite()
+    await createTemplate(site)
+    expect(await livePlan(site, clusterText({ source }).replace('node: pve1', 'node: PVE1'))).toEqual({
+      problems: [
+        expect.objectContaining({
+          code: 'plan.provider-unreadable',
+          what: expect.stringContaining('no node "PVE1", only pve1, pve2'),
+        }),
+      ],
+    })
+  },
+)
 
 describe('when Proxmox is unreachable', () => {
   test('no new cluster is planned', async () => {
