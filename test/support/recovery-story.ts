@@ -102,7 +102,7 @@ export async function recoveryStory(world: RecoveryWorld, report: (line: string)
       const body = await comment('run')
       return /### .*: (done|failed|cancelled|refused|waiting)/.test(body ?? '') ? body : undefined
     })
-    expect(run, plan).toContain('### `home`: done')
+    expect({ plan, run }).toMatchObject({ run: expect.stringContaining('### `home`: done') })
     report(`merged and applied a spec with ${workers} workers`)
     return plan
   }

@@ -35,7 +35,10 @@ const CHECKS: Readonly<Record<string, Check>> = {
 export async function* diagnoseCluster(lan: Lan): AsyncGenerator<Finding> {
   const { spec } = lan
   if (spec.lifecycle === 'destroy') return
-  if (lan.keys.kubeconfig() === undefined) return yield* await refusedVms(lan)
+  if (lan.keys.kubeconfig() === undefined) {
+    yield* await refusedVms(lan)
+    return
+  }
   await lan.distribution.facts.refreshCredentials(lan)
   const named = (finding: Finding): Finding => ({ ...finding, about: `${spec.name} ${finding.about}` })
   const [cluster, hosts] = await Promise.all([

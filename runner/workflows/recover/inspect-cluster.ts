@@ -53,7 +53,10 @@ async function adoptDeployKey(lan: Lan): Promise<string | undefined> {
   const pair = await deployKeyInCluster(lan, await lan.kube())
   if (pair === undefined) return undefined
   lan.keys.replaceDeployKey(pair)
-  if (!(await hasAccess(lan))) return void lan.keys.replaceDeployKey(undefined)
+  if (!(await hasAccess(lan))) {
+    lan.keys.replaceDeployKey(undefined)
+    return undefined
+  }
   lan.keys.recordRegisteredKey(await sshFingerprint(pair.publicKey))
   return pair.publicKey.split(' ', 2).join(' ')
 }

@@ -1,7 +1,7 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { simGithub } from '../../../sim/github/server.ts'
 import { simWorld } from '../../../sim/lan-world/world.ts'
 import { GUIDE_TOKEN } from '../../../sim/proxmox/guide-token.ts'
@@ -45,4 +45,5 @@ test('slipway up manages a running cluster again from a backup that is older tha
     },
     (line) => console.log(line),
   )
+  expect((await kubectl('get', 'nodes', '-o', 'name')).trim()).toBe('node/cp-1\nnode/w-1\nnode/w-2')
 })

@@ -26,7 +26,7 @@ function install(
   site: Site,
   branch: string,
   lan: Lan = site.lan,
-  progress = (_: string): void => undefined,
+  progress: (text: string) => void = () => undefined,
 ): Promise<unknown> {
   const { step } = site.firstPlan().steps.find(({ id }) => id === 'install-gpu-driver/cp-1')!
   return installGpuDriver.apply({ ...step, branch } as Step<'install-gpu-driver'>, lan, { ...context, progress })

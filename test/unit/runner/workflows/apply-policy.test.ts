@@ -5,7 +5,7 @@ import { vmSite } from '../vm-site.ts'
 
 test('`slipway apply` goes on only if allow.mirrors lists every mirror', async () => {
   await using site = await vmSite()
-  const confirm = vi.fn(async () => false)
+  const confirm = vi.fn<() => Promise<boolean>>(async () => false)
   const ui = { planned: () => undefined, allowed: async () => undefined, confirm } as unknown as ApplyUi
   const allow = {
     hosts: ['10.4.0.0/24'],
