@@ -61,7 +61,8 @@ test('the installed package follows the Gitea tutorial to three Ready nodes, and
   const cwd = join(home, 'homelab')
   const shell = async (script = '') => {
     const { stdout, stderr } = await promisify(execFile)('bash', ['--norc', '-ec', script], { cwd, env }).catch(
-      (error: { stdout: string; stderr: string }) => Promise.reject(new Error(`${script}\n${error.stdout}${error.stderr}`)),
+      (error: { stdout: string; stderr: string }) =>
+        Promise.reject(new Error(`${script}\n${error.stdout}${error.stderr}`)),
     )
     console.log(`$ ${script}\n${stdout}${stderr}`.replace(/(?<=-data: ).*/g, '…'))
     return stdout

@@ -65,9 +65,11 @@ export function readCommands(comment: string): readonly Command[] {
 }
 
 function readCommand(line: string): Command | undefined {
-  const match = /^\/slipway(?:[ \t]+(.*))?$/.exec(line.trimEnd())
+  const match = /^\/slipway(?:[ \t]+(.*))?$/i.exec(line.trimEnd())
   if (match === null) return undefined
-  const [word = '', ...clusters] = (match[1] ?? '').split(/[ \t]+/)
+  const [typed = '', ...clusters] = (match[1] ?? '').split(/[ \t]+/)
+  // A phone capitalizes the first word, and a cancel must not be lost to that.
+  const word = typed.toLowerCase()
   if (word === 'rotate' || word === 'revoke') return readKeyCommand(word, clusters)
   if (word === 'destroy') {
     const [cluster = '', ...extra] = clusters

@@ -31,12 +31,16 @@ test('inline code does not hide a later command', () => {
   expect(readCommands('<!-- `so`\n/slipway apply\n-->')).toEqual([])
 })
 
+test.for(['/Slipway cancel', '/slipway Cancel', '/SLIPWAY CANCEL'])('%s cancels', (text) => {
+  expect(readCommands(text)).toEqual([{ kind: 'cancel', clusters: [] }])
+})
+
 test('an unrecognized command gets a reply and has no effect', () => {
   expect(readCommands('/slipway')).toEqual([{ kind: 'unknown', word: '' }])
   expect(readCommands('/slipway destroy')).toEqual([{ kind: 'unknown', word: 'destroy' }])
   expect(readCommands('/slipway destroy home cabin')).toEqual([{ kind: 'unknown', word: 'destroy' }])
   expect(readCommands('/slipway destroy home')).toEqual([{ kind: 'destroy', cluster: 'home' }])
-  expect(readCommands('/slipway Apply')).toEqual([{ kind: 'unknown', word: 'Apply' }])
+  expect(readCommands('/slipway aply')).toEqual([{ kind: 'unknown', word: 'aply' }])
   expect(readCommands('/slipway apply ../x')).toEqual([{ kind: 'unknown', word: '../x' }])
 })
 
