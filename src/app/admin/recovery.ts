@@ -1,3 +1,4 @@
+import { lastCancel } from '../../core/policy/approval-order.ts'
 import type { RepoInfo } from '../../ports/forge.ts'
 import { sameSshKey, sshFingerprint } from '../../secrets/ssh-key.ts'
 import { after, type App, forgeOf } from '../app.ts'
@@ -67,6 +68,7 @@ export async function handOverCluster(
       fence: Math.max(current.fence, fence),
       // A comment from before the recovery may still be delivered.
       cancelledAt: now,
+      lastCancel: lastCancel(current.lastCancel, { at: now }),
       wanted:
         desired.asked === 0 ? desired : { ...desired, asked: desired.asked + 1, look: { since: now, only: true } },
     }
