@@ -2,9 +2,12 @@ import { copyFileSync, cpSync, existsSync, globSync, mkdirSync, readFileSync, rm
 import { dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { parse, stringify } from 'yaml'
 import { archiveEntries, fileDigests, openBackup } from '../../../runner/backup/archive.ts'
 import { tarStream } from '../../../runner/backup/tar.ts'
 import { fileBackups, fileStream } from '../../../runner/state/backup-directory.ts'
+import { fileKeystore } from '../../../runner/state/keystore.ts'
+import { lockWriter } from '../../../runner/state/writer-lock.ts'
 import { createCa } from '../../../sim/kube/pki.ts'
 import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
 import { encryptStream, newAgeKey } from '../../../src/secrets/age.ts'
@@ -214,5 +217,15 @@ describe.each([
     const { status, out } = await cli(['plan', 'home'])
     expect({ status, out }).toMatchObject({ out: expect.stringContaining('cluster-level changes only') })
     expect(recovered('clusters/local/home/age-key')).toBe(lostKeys[`${home()}/age-key`])
+  })
+
+  test('without an app, the keys are stored for slipway apply, whose next fence exceeds that of the hosts', async () => {
+    rmSync(path('state'), { recursive: true })
+    const { app: _app, repositories: _repositories, ...local } = parse(readFileSync(path('runner.yaml'), 'utf8'))
+    writeFileSync(path('runner.yaml'), stringify(local))
+    expect((await recover()).json).toMatchObject([{ outcome: 'recovered', revoked: [], staleDeployKeys: null }])
+    expect(recovered('clusters/local/home/age-key')).toBe(lostKeys[`${home()}/age-key`])
+    using lock = lockWriter(fileKeystore(path('state')), 'home', Date.now())
+    expect(lock.fence).toBeGreaterThan(FENCE)
   })
 })
