@@ -83,6 +83,7 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     ...before.objects
       .flatMap(({ id, charts }) => chartPairs(charts, now.objects.get(id)?.charts))
       .flatMap(([one, other]) => (other ? chartNotes(one, other) : [])),
+    ...before.objects.flatMap((object) => revisionNotes(object, now.objects.get(object.id))),
     ...repaired.map(({ name }) => `\`${name}\` was invalid before this change, so removals from it are not listed`),
   ]
   return { losses: [...losses, ...unresolvedLosses(old, now)], objects, notes: [...new Set(notes)] }
@@ -215,6 +216,17 @@ function anchorRisk(before: ManifestObject, after: ManifestObject, old: Index, n
 function isFollowedApplication({ body, charts }: ManifestObject): boolean {
   if (groupKind(body) !== 'Application.argoproj.io' || charts !== undefined) return false
   return applicationSources(body['spec']).every((source) => !textAt(source, 'path').includes('{{'))
+}
+
+/** Directories are read at the commit under review, whichever branch or tag an Application names. */
+function revisionNotes(before: ManifestObject, after: ManifestObject | undefined): readonly string[] {
+  if (after === undefined || !isFollowedApplication(after)) return []
+  const revisions = ({ body }: ManifestObject): readonly string[] =>
+    applicationSources(body['spec']).map((source) => textAt(source, 'targetRevision'))
+  const known = new Set(['', 'HEAD', 'main', 'master', ...revisions(before)])
+  return revisions(after).every((revision) => known.has(revision))
+    ? []
+    : [`The Application \`${after.name}\` switches to another branch, tag or commit, whose objects are not compared`]
 }
 
 function isForced({ body, owner }: ManifestObject, now: Index): boolean {

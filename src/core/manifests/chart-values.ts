@@ -1,3 +1,4 @@
+import { appTemplateClaimNames } from './app-template.ts'
 import { type Fields, isFields, isSameJson, mergePatch, textAt } from './documents.ts'
 import type { ChartUse } from './model.ts'
 
@@ -7,8 +8,13 @@ import type { ChartUse } from './model.ts'
  */
 export function chartRisk(before: ChartUse, after: ChartUse): string | undefined {
   const fields = (['chart', 'releaseName', 'namespace'] as const).filter((field) => before[field] !== after[field])
-  const keys = fields.length > 0 || isSameJson(before.values, after.values) ? fields : riskyKeys(before, after)
-  if (keys.length === 0) return undefined
+  const { keys, renamedClaim }: ValuesRisk =
+    fields.length > 0 || isSameJson(before.values, after.values) ? { keys: fields } : valuesRisk(before, after)
+  if (keys.length === 0)
+    return (
+      renamedClaim &&
+      `the claim of \`${renamedClaim}\` gets another name, which deletes it unless \`forceRename\` keeps the current one`
+    )
   const shown = keys.slice(0, MAX_SHOWN_KEYS).map((key) => `\`${key}\``)
   if (keys.length > shown.length) shown.push(`${keys.length - shown.length} more`)
   return `its ${shown.join(' and ')} ${keys.length === 1 ? 'changes' : 'change'}, which can delete its volume claims`
@@ -52,6 +58,11 @@ const DATABASE_KEY = /^(?:postgres(?:ql)?(?:-ha)?|mariadb(?:-galera)?|mysql|mong
 const EXISTING_CLAIM_KEY = /^existing(?:Volume|PersistentVolume)?(?:Claim|Pvc)(?:Name)?$/i
 const OTHER_VOLUME_TYPE = /^(?:emptyDir|hostPath|nfs|configMap|secret|custom|image)$/i
 const VOLUME_SETTINGS = ['enabled', 'size', 'accessMode', 'type', 'existingClaim']
+/** Claims in a list are told apart by name, which is a value and must not be shown. */
+const LIST_ITEM = /\[.*/s
+
+const requestsStorage = (item: Fields): boolean =>
+  ['size', 'storage', 'accessMode', 'accessModes'].some((name) => name in item)
 
 /** Helm reads YAML 1.1, in which `no` and `off` are false. */
 const isOff = (value: unknown): boolean => /^(?:false|no?|off|0)$/i.test(textAt(value))
@@ -74,6 +85,11 @@ function settingsOf(values: Fields, listsVolumes: boolean): Settings {
     const isSwitch = /persist|pvc/i.test(key) && (isOn(value) || isOff(value))
     if (isSwitch && (STORAGE_KEY.test(key) || /enabled$/i.test(key)))
       settings.storage.set(path, { ...storageOf({ enabled: value }, path, false, false), key: path })
+    if (Array.isArray(value) && STORAGE_KEY.test(key))
+      for (const item of value.filter(isFields).filter(requestsStorage)) {
+        const itemPath = `${path}[${plain(item['name'])}]`
+        settings.storage.set(itemPath, storageOf(item, itemPath, true, true))
+      }
     if (!isFields(value)) return
     if (isOff(value['enabled'])) settings.disabled.push(path)
     const isEntry = /^persist/i.test(parent) && VOLUME_SETTINGS.some((name) => name in value)
@@ -105,7 +121,13 @@ function storageOf(value: Fields, path: string, isEntry: boolean, listsVolumes: 
   }
 }
 
-function riskyKeys(before: ChartUse, after: ChartUse): readonly string[] {
+interface ValuesRisk {
+  readonly keys: readonly string[]
+  /** The path of a claim that app-template names differently afterwards. */
+  readonly renamedClaim?: string | undefined
+}
+
+function valuesRisk(before: ChartUse, after: ChartUse): ValuesRisk {
   const [oldValues, newValues] = [mergedValues(before.values), mergedValues(after.values)]
   // bjw-s's app-template and the charts on its library have exactly the volumes that `persistence` lists.
   const listsVolumes =
@@ -116,15 +138,22 @@ function riskyKeys(before: ChartUse, after: ChartUse): readonly string[] {
     disabled.find((parent) => path.startsWith(`${parent}.`))
   const hasClaims = [...old.storage.values()].some(({ state }) => state === 'claim')
   const defaultsHaveClaims = !listsVolumes && before.stateless !== true
+  const claimNames = (values: Fields, { storage }: Settings): ReadonlyMap<string, string> => {
+    const claims = [...storage].filter(([, { state }]) => listsVolumes && state === 'claim').map(([path]) => path)
+    return appTemplateClaimNames(values, before.releaseName, new Set(claims))
+  }
+  const [oldNames, newNames] = [claimNames(oldValues, old), claimNames(newValues, now)]
+  const isKept = (path: string): boolean => old.storage.get(path)?.retained === true && before.installedByHelm
   const keys = [...new Set([...old.storage.keys(), ...now.storage.keys()])].flatMap((path) => {
     const [was, is] = [old.storage.get(path), now.storage.get(path)]
     if (was?.state === 'none' || disabledAbove(old, path) !== undefined) return []
-    if (was?.retained === true && before.installedByHelm) return []
+    if (isKept(path)) return []
     if (was?.state !== 'claim' && (!defaultsHaveClaims || (was === undefined && is?.additional === true))) return []
     if (is?.state === 'none') return [is.key]
     const parent = was && disabledAbove(now, path)
     if (parent !== undefined) return [`${parent}.enabled`]
     if (was?.state === 'claim' && is?.state !== 'claim') return [was.key]
+    if (oldNames.has(path)) return []
     return was !== undefined && is !== undefined && was.name !== is.name ? [path] : []
   })
   const mayHaveClaims = hasClaims || (defaultsHaveClaims && old.storage.get('values.persistence')?.state !== 'none')
@@ -133,7 +162,8 @@ function riskyKeys(before: ChartUse, after: ChartUse): readonly string[] {
       return false
     return !/^values\.\w+$/.test(path) || fullName(before, old) !== fullName(after, now)
   })
-  return [...new Set([...keys, ...renamed])]
+  const renamedClaim = [...oldNames].find(([path, name]) => !isKept(path) && disabledAbove(old, path) === undefined && newNames.get(path) !== name)?.[0]
+  return { keys: [...new Set([...keys, ...renamed].map((key) => key.replace(LIST_ITEM, '[]')))], renamedClaim }
 }
 
 /** The name that the helpers from `helm create` give a release's objects. */

@@ -116,9 +116,12 @@ export function dataAnchors(object: Fields, followed: boolean): readonly string[
   const fields = (value: unknown, ...paths: readonly string[]): readonly string[] =>
     paths.map((path) => `${path} ${textAt(value, ...path.split('.'))}`)
   switch (groupKind(object)) {
-    // helm-controller uninstalls the release when this changes.
+    // helm-controller uninstalls the release when its storage namespace changes.
     case 'HelmRelease.helm.toolkit.fluxcd.io':
-      return [`storageNamespace ${textAt(spec, 'storageNamespace') || textAt(object, 'metadata', 'namespace')}`]
+      return [
+        `storageNamespace ${textAt(spec, 'storageNamespace') || textAt(object, 'metadata', 'namespace')}`,
+        `postRenderers ${canonical(claimPatches(spec))}`,
+      ]
     case 'Kustomization.kustomize.toolkit.fluxcd.io':
       return followed ? [] : fields(spec, 'path', 'targetNamespace', 'sourceRef.name', 'namePrefix', 'nameSuffix')
     case 'Application.argoproj.io':
@@ -138,6 +141,17 @@ export function dataAnchors(object: Fields, followed: boolean): readonly string[
     default:
       return []
   }
+}
+
+/** The post-renderer patches of a HelmRelease that delete or rename one of its chart's claims. */
+function claimPatches(spec: unknown): readonly unknown[] {
+  return listAt(spec, 'postRenderers')
+    .flatMap((renderer) => listAt(renderer, 'kustomize', 'patches'))
+    .filter((entry) => {
+      const patch = textAt(entry, 'patch')
+      const isForClaim = (textAt(entry, 'target', 'kind') || patch).includes('PersistentVolumeClaim')
+      return isForClaim && /\$patch["']?: {0,9}["']?delete|\/metadata\/name\b/.test(patch)
+    })
 }
 
 export const APPLICATION_FINALIZER = 'resources-finalizer.argocd.argoproj.io'

@@ -74,6 +74,13 @@ test.each([
   ['ml: { persistence: { enabled: true } }', 'ml: { enabled: false, persistence: { enabled: true } }', true],
   [`${TEMPLATE} { data: { size: 1Gi } }`, `${TEMPLATE} { files: { size: 1Gi } }`, true],
   [`${TEMPLATE} { data: { size: 1Gi } }`, `${TEMPLATE} { data: { type: emptyDir } }`, true],
+  [`${TEMPLATE} { a: { size: 1Gi } }`, `${TEMPLATE} { a: { size: 1Gi }, b: { size: 1Gi } }`, true],
+  [`${TEMPLATE} { a: { size: 1Gi } }`, `${TEMPLATE} { a: { size: 1Gi, prefix: x } }`, true],
+  ['pvcs: [{ name: a, size: 1Gi }, { name: b, size: 1Gi }]', 'pvcs: [{ name: b, size: 1Gi }]', true],
+  ['pvcs: [{ name: a, size: 1Gi }]', 'pvcs: [{ name: b, size: 1Gi }, { name: a, size: 2Gi }]', false],
+  [`${TEMPLATE} { a: { size: 1Gi } }`, `${TEMPLATE} { a: { size: 1Gi, forceRename: pics }, b: { size: 1Gi } }`, false],
+  [`${TEMPLATE} { a: { size: 1Gi, suffix: a } }`, `${TEMPLATE} { a: { size: 1Gi, suffix: a }, b: { size: 1Gi } }`, false],
+  [`${TEMPLATE} { a: { size: 1Gi } }`, `${TEMPLATE} { a: { size: 1Gi }, b: { existingClaim: mine } }`, false],
   ['', 'persistence: { enabled: true }', false],
   ['', 'ingress: { enabled: false }', false],
   ['', 'fullnameOverride: pics-gallery', false],
@@ -124,6 +131,25 @@ test('values that move to another source, or that a later source overrides, need
   expect(await needsApproval(before, { [R]: fromObject('ConfigMap'), ...configMap(true) })).toBe(false)
   const both = release(`${CHART}, ${inline}, valuesFrom: [{ kind: ConfigMap, name: values }]`)
   expect(await needsApproval(before, { [R]: both, ...configMap(false) })).toBe(false)
+})
+
+test.each([
+  ['PersistentVolumeClaim', '{ $patch: delete }', true],
+  ['PersistentVolumeClaim', '[{ op: replace, path: /metadata/name, value: b }]', true],
+  ['PersistentVolumeClaim', '[{ op: add, path: /metadata/labels/a, value: b }]', false],
+  ['Ingress', '{ $patch: delete }', false],
+])('a post-renderer that patches a %s with %s needs approval: %s', async (kind, patch, expected) => {
+  const renderers = `postRenderers: [{ kustomize: { patches: [{ target: { kind: ${kind} }, patch: '${patch}' }] } }]`
+  expect(await needsApproval({ [R]: release(CHART) }, { [R]: release(`${CHART}, ${renderers}`) })).toBe(expected)
+})
+
+test('an Application that switches to another branch gets a note', async () => {
+  const at = (revision: string): Files => ({
+    'own/pvc.yaml': claim(),
+    [R]: application(`source: { repoURL: '${REPOSITORY_URL}', path: own, targetRevision: ${revision} }`),
+  })
+  expect((await compare(at('HEAD'), at('old'))).notes).toEqual([expect.stringContaining('another branch')])
+  expect((await compare(at('HEAD'), at('main'))).notes).toEqual([])
 })
 
 test('single values count: parameters, set and targetPath', async () => {
