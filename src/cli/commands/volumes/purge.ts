@@ -3,6 +3,9 @@ import { visible } from '../../../core/report/escape.ts'
 import type { CommandSpec } from '../../command.ts'
 import { assertCanPrompt, confirm } from '../../output/confirm.ts'
 import { withNamedCluster } from './connect.ts'
+import { unlessInterrupted } from './interrupted.ts'
+
+const IF_INTERRUPTED = 'A purge that has started continues. `slipway volumes list` shows its state.'
 
 export const volumesPurge: CommandSpec<{ readonly yes?: boolean }> = {
   arguments: '<cluster> <volume>',
@@ -13,7 +16,7 @@ export const volumesPurge: CommandSpec<{ readonly yes?: boolean }> = {
   output: "{ cluster: string, volume: string, outcome: 'purged' | 'declined' }",
   exits: { 0: 'the volume was deleted', 1: 'error, or the purge was declined or has not finished', 130: 'interrupted' },
   run: (call) =>
-    withNamedCluster(call, async (lan) => {
+    unlessInterrupted(call, IF_INTERRUPTED, () => withNamedCluster(call, async (lan) => {
       const { args, options, terminal, print, json } = call
       const [cluster, volume] = [lan.spec.name, args[1] ?? '']
       const outcome = await purgeVolume(await lan.kube(), {
@@ -34,5 +37,5 @@ export const volumesPurge: CommandSpec<{ readonly yes?: boolean }> = {
       json({ cluster, volume, outcome })
       print(outcome === 'purged' ? `✔ ${visible(volume)} was deleted.\n` : 'Nothing was changed.\n')
       return outcome === 'purged' ? 0 : 1
-    }),
+    })),
 }

@@ -6,6 +6,7 @@ import type { ClaimName } from '../../../core/volumes/objects.ts'
 import type { CommandSpec } from '../../command.ts'
 import { assertCanPrompt, confirm } from '../../output/confirm.ts'
 import { withNamedCluster } from './connect.ts'
+import { unlessInterrupted } from './interrupted.ts'
 
 export const volumesRestore: CommandSpec<{ readonly to?: string; readonly yes?: boolean }> = {
   arguments: '<cluster> <volume>',
@@ -23,7 +24,8 @@ export const volumesRestore: CommandSpec<{ readonly to?: string; readonly yes?: 
     const { args, options, terminal, print, json } = call
     const volume = args[1] ?? ''
     const to = options.to === undefined ? {} : parseClaim(options.to)
-    return withNamedCluster(call, async (lan) => {
+    const remedy = 'No data was deleted. Run the same command again to finish the restore.'
+    return unlessInterrupted(call, remedy, () => withNamedCluster(call, async (lan) => {
       const cluster = lan.spec.name
       const result = await restoreVolume(await lan.kube(), {
         cluster,
@@ -54,7 +56,7 @@ export const volumesRestore: CommandSpec<{ readonly to?: string; readonly yes?: 
       if (displaced !== undefined) print(visible(`  The claim's previous volume, ${displaced}, is retained.\n`))
       else if (outcome === 'restored') print('\nNext: if its workload was deleted too, put it back in Git.\n')
       return 0
-    })
+    }))
   },
 }
 
