@@ -23,6 +23,8 @@ export function proposalText(input: {
   return text([
     `${input.cluster} is running with ${nodes}. The backup is from ${formatMinute(input.takenAt)}.`,
     ...machines.map((machine) => {
+      if (machine.state === 'unreachable' && !Object.hasOwn(facts.kubernetes?.nodes ?? {}, machine.name))
+        return `· ${machine.name} has not joined the cluster, and was not reached`
       if (machine.state !== 'reached') return `! ${machine.name}: ${machine.why}`
       const { name, newHostKey } = machine
       return `✔ ${name} accepts the login${newHostKey === undefined ? '' : `; its host key is newer than the backup: ${newHostKey}`}`

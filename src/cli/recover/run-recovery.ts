@@ -1,5 +1,6 @@
-import { statSync } from 'node:fs'
+import { createReadStream, statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { text } from 'node:stream/consumers'
 import {
   enrolledFor,
   fileKeystore,
@@ -113,7 +114,11 @@ async function readBackup({ options, args, globals, terminal }: Call<RecoverOpti
       retry: 'never',
     })
   const identities = await readIdentityFile(options.identity, terminal)
-  const backup = await openBackup(fileStream(file), identities, async (contents) => contents)
+  const backup = await openBackup(fileStream(file), identities, async (contents) => contents).catch(
+    async (error: unknown) => {
+      throw error instanceof Problem && error.code === 'backup.identity' ? await undecryptable(file, error) : error
+    },
+  )
   const { cluster } = backup.manifest
   const [named] = await readClusters(await openWorkspace(globals, terminal), [args[0] ?? cluster])
   if (named?.cluster === cluster) return backup
@@ -123,6 +128,18 @@ async function readBackup({ options, args, globals, terminal }: Call<RecoverOpti
     remedy: 'Name that cluster, or pass another backup.',
     retry: 'never',
   })
+}
+
+/** The usual remedy names `slipway backup list`, which has nothing to show on a new machine. */
+async function undecryptable(file: string, cause: Problem): Promise<Problem> {
+  const start = await text(createReadStream(file, { end: 63 }))
+  const advice = /^age-encryption\.org\/|BEGIN AGE ENCRYPTED/.test(start)
+    ? { remedy: 'Pass the recovery key: its public key was under `backup.etcd.recipients` when the backup was taken.' }
+    : {
+        what: `${file} is not a backup: it is not encrypted with age`,
+        remedy: 'Pass the backup, a .tar.age file, as --from, and the recovery key as --identity.',
+      }
+  return new Problem({ ...cause.toJSON(), ...advice }, { cause })
 }
 
 function lostRunners(runners: readonly RepositoryRunner[], named: readonly string[] | undefined) {

@@ -115,6 +115,11 @@ describe.each([
   test('a recovery that fails or is declined stores no key and revokes no runner', async () => {
     const problem = async (...argv: Parameters<typeof recover>) => (await recover(...argv)).json[0]?.['problems']
     expect(await problem('missing.tar.age')).toMatchObject([{ code: 'cli.argument' }])
+    expect(await problem('runner.yaml')).toMatchObject([{ what: expect.stringContaining('is not a backup') }])
+    writeFileSync(path('wrong.agekey'), (await newAgeKey()).identity)
+    expect(await problem('backup.tar.age', '--identity', 'wrong.agekey')).toMatchObject([
+      { code: 'backup.identity', remedy: expect.stringContaining('recovery key') },
+    ])
     expect(await problem('backup.tar.age', '--revoke', 'attic')).toMatchObject([{ code: 'runner.unknown' }])
     const otherKey = await backupWith('other-key.tar.age', { 'site/key': (await newSshKey('other')).privateKey })
     expect(await problem(otherKey)).toMatchObject([{ code: 'recover.login-refused' }])
@@ -124,6 +129,7 @@ describe.each([
     expect(await problem(earlier)).toMatchObject([{ code: 'recover.other-cluster' }])
     const declined = await cli(['recover', '--from', 'backup.tar.age', '--identity', '-'], { answers: ['n'] })
     expect(declined).toMatchObject({ status: 1, out: expect.stringContaining('revoke runner closet') })
+    expect(declined.out).toContain('w-1 has not joined')
 
     expect(globSync(path('state/{recovery,identity.json,clusters/*/home/{*-key,kubeconfig}}'))).toEqual([])
     expect(await site.admin('list-runners')).toEqual({
