@@ -162,7 +162,9 @@ function valuesRisk(before: ChartUse, after: ChartUse): ValuesRisk {
       return false
     return !/^values\.\w+$/.test(path) || fullName(before, old) !== fullName(after, now)
   })
-  const renamedClaim = [...oldNames].find(([path, name]) => !isKept(path) && disabledAbove(old, path) === undefined && newNames.get(path) !== name)?.[0]
+  const renamedClaim = [...oldNames].find(
+    ([path, name]) => !isKept(path) && disabledAbove(old, path) === undefined && newNames.get(path) !== name,
+  )?.[0]
   return { keys: [...new Set([...keys, ...renamed].map((key) => key.replace(LIST_ITEM, '[]')))], renamedClaim }
 }
 

@@ -70,6 +70,7 @@ ul.card li + li { margin-top: 0.4rem }
 .notice ul { padding-left: 1.25rem }
 .notice code { padding: 0.1em 0.35em; border: 1px solid var(--line); border-radius: 5px; background: var(--card) }
 .figures { display: grid; grid-template-columns: repeat(auto-fit, minmax(8.5rem, 1fr)); gap: 0.9rem 1rem }
+.figures + :is(table, .card) { margin-top: 1rem }
 dt, thead th { color: var(--quiet); font-size: 0.8rem; font-weight: 500 }
 dd { margin: 0.1rem 0 0; font-weight: 500 }
 .progress { display: inline-flex; align-items: center; gap: 0.5rem }

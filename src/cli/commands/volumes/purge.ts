@@ -16,26 +16,28 @@ export const volumesPurge: CommandSpec<{ readonly yes?: boolean }> = {
   output: "{ cluster: string, volume: string, outcome: 'purged' | 'declined' }",
   exits: { 0: 'the volume was deleted', 1: 'error, or the purge was declined or has not finished', 130: 'interrupted' },
   run: (call) =>
-    unlessInterrupted(call, IF_INTERRUPTED, () => withNamedCluster(call, async (lan) => {
-      const { args, options, terminal, print, json } = call
-      const [cluster, volume] = [lan.spec.name, args[1] ?? '']
-      const outcome = await purgeVolume(await lan.kube(), {
-        cluster,
-        volume,
-        clock: lan.clock,
-        // Reading `interrupted` takes over Ctrl-C, so defer it until after the prompt.
-        get signal() {
-          return terminal.interrupted
-        },
-        async confirm({ claim, size }) {
-          print(visible(`This permanently deletes the data of ${claim} in ${volume} (${size}).\n`))
-          if (options.yes === true) return true
-          assertCanPrompt(call, 'volume.not-confirmed', 'Pass --yes to delete the data.')
-          return confirm(terminal, 'Delete it?')
-        },
-      })
-      json({ cluster, volume, outcome })
-      print(outcome === 'purged' ? `✔ ${visible(volume)} was deleted.\n` : 'Nothing was changed.\n')
-      return outcome === 'purged' ? 0 : 1
-    })),
+    unlessInterrupted(call, IF_INTERRUPTED, () =>
+      withNamedCluster(call, async (lan) => {
+        const { args, options, terminal, print, json } = call
+        const [cluster, volume] = [lan.spec.name, args[1] ?? '']
+        const outcome = await purgeVolume(await lan.kube(), {
+          cluster,
+          volume,
+          clock: lan.clock,
+          // Reading `interrupted` takes over Ctrl-C, so defer it until after the prompt.
+          get signal() {
+            return terminal.interrupted
+          },
+          async confirm({ claim, size }) {
+            print(visible(`This permanently deletes the data of ${claim} in ${volume} (${size}).\n`))
+            if (options.yes === true) return true
+            assertCanPrompt(call, 'volume.not-confirmed', 'Pass --yes to delete the data.')
+            return confirm(terminal, 'Delete it?')
+          },
+        })
+        json({ cluster, volume, outcome })
+        print(outcome === 'purged' ? `✔ ${visible(volume)} was deleted.\n` : 'Nothing was changed.\n')
+        return outcome === 'purged' ? 0 : 1
+      }),
+    ),
 }

@@ -25,38 +25,42 @@ export const volumesRestore: CommandSpec<{ readonly to?: string; readonly yes?: 
     const volume = args[1] ?? ''
     const to = options.to === undefined ? {} : parseClaim(options.to)
     const remedy = 'No data was deleted. Run the same command again to finish the restore.'
-    return unlessInterrupted(call, remedy, () => withNamedCluster(call, async (lan) => {
-      const cluster = lan.spec.name
-      const result = await restoreVolume(await lan.kube(), {
-        cluster,
-        volume,
-        to,
-        clock: lan.clock,
-        // Reading `interrupted` takes over Ctrl-C, so defer it until after the prompt.
-        get signal() {
-          return terminal.interrupted
-        },
-        async confirm({ claim, volume: other, pods }) {
-          print(visible(`${claim} is bound to ${other}. That volume is retained, and the claim is recreated.\n`))
-          if (pods.length > 0)
-            print(visible(`These pods are deleted, and return only if a controller manages them: ${pods.join(', ')}\n`))
-          if (options.yes === true) return true
-          assertCanPrompt(call, 'volume.not-confirmed', 'Pass --yes to replace the claim.')
-          return confirm(terminal, 'Continue?')
-        },
-        progress: (text) => print(`◐ ${visible(text)}\n`),
-      })
-      json({ cluster, volume, ...result })
-      const { outcome, claim, displaced } = result
-      if (outcome === 'declined') {
-        print('Nothing was changed.\n')
-        return 1
-      }
-      print(visible(`✔ ${volume} is ${outcome === 'restored' ? '' : 'already '}bound to ${claim}.\n`))
-      if (displaced !== undefined) print(visible(`  The claim's previous volume, ${displaced}, is retained.\n`))
-      else if (outcome === 'restored') print('\nNext: if its workload was deleted too, put it back in Git.\n')
-      return 0
-    }))
+    return unlessInterrupted(call, remedy, () =>
+      withNamedCluster(call, async (lan) => {
+        const cluster = lan.spec.name
+        const result = await restoreVolume(await lan.kube(), {
+          cluster,
+          volume,
+          to,
+          clock: lan.clock,
+          // Reading `interrupted` takes over Ctrl-C, so defer it until after the prompt.
+          get signal() {
+            return terminal.interrupted
+          },
+          async confirm({ claim, volume: other, pods }) {
+            print(visible(`${claim} is bound to ${other}. That volume is retained, and the claim is recreated.\n`))
+            if (pods.length > 0)
+              print(
+                visible(`These pods are deleted, and return only if a controller manages them: ${pods.join(', ')}\n`),
+              )
+            if (options.yes === true) return true
+            assertCanPrompt(call, 'volume.not-confirmed', 'Pass --yes to replace the claim.')
+            return confirm(terminal, 'Continue?')
+          },
+          progress: (text) => print(`◐ ${visible(text)}\n`),
+        })
+        json({ cluster, volume, ...result })
+        const { outcome, claim, displaced } = result
+        if (outcome === 'declined') {
+          print('Nothing was changed.\n')
+          return 1
+        }
+        print(visible(`✔ ${volume} is ${outcome === 'restored' ? '' : 'already '}bound to ${claim}.\n`))
+        if (displaced !== undefined) print(visible(`  The claim's previous volume, ${displaced}, is retained.\n`))
+        else if (outcome === 'restored') print('\nNext: if its workload was deleted too, put it back in Git.\n')
+        return 0
+      }),
+    )
   },
 }
 
