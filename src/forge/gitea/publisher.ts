@@ -1,7 +1,7 @@
 import * as z from 'zod'
-import { Problem } from '../../core/model/problem.ts'
 import type { Check, ForgePublisher, ForgeReader } from '../../ports/forge.ts'
 import { toBase64 } from '../../secrets/bytes.ts'
+import { ensureBranch } from '../ensure-branch.ts'
 import { ensureExists, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import { type GiteaClient, User } from './client.ts'
@@ -113,23 +113,7 @@ export function giteaPublisher(client: GiteaClient, reader: ForgeReader, readTre
       }
     },
 
-    async createBranch(repo, branch, commit) {
-      const head = await ensureExists(
-        () => reader.branchHead(repo, branch),
-        async () => {
-          const body = { new_branch_name: branch, old_ref_name: commit }
-          await client.in(repo).send('creating a branch', z.unknown(), 'POST', '/branches', body)
-          return commit
-        },
-      )
-      if (head !== commit)
-        throw new Problem({
-          code: 'forge.branch-taken',
-          what: `branch ${branch} already exists at a different commit`,
-          remedy: `Delete the branch ${branch} if it is no longer needed.`,
-          retry: 'later',
-        })
-    },
+    createBranch: (repo, branch, commit) => ensureBranch(branch, commit, () => reader.branchHead(repo, branch), () => client.in(repo).send('creating a branch', z.unknown(), 'POST', '/branches', { new_branch_name: branch, old_ref_name: commit })),
 
     createPullRequest: (repo, { branch, base, title, body }) =>
       ensureExists(

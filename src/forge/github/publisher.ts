@@ -9,6 +9,7 @@ import type {
   PublishedComment,
   Topic,
 } from '../../ports/forge.ts'
+import { ensureBranch } from '../ensure-branch.ts'
 import { ensureExists, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import { isProblem, type GithubClient, type ResolvedRepo } from './client.ts'
@@ -276,24 +277,9 @@ export function githubPublisher(client: GithubClient, reader: ForgeReader): Forg
       return commit.sha
     },
 
-    async createBranch(repo, branch, commit) {
-      const head = await ensureExists(
-        () => reader.branchHead(repo, branch),
-        async () => {
-          await named(repo, 'creating a branch', ({ octokit, owner, repo: name }) =>
+    createBranch: (repo, branch, commit) => ensureBranch(branch, commit, () => reader.branchHead(repo, branch), () => named(repo, 'creating a branch', ({ octokit, owner, repo: name }) =>
             octokit.rest.git.createRef({ owner, repo: name, ref: `refs/heads/${branch}`, sha: commit }),
-          )
-          return commit
-        },
-      )
-      if (head !== commit)
-        throw new Problem({
-          code: 'forge.branch-taken',
-          what: `branch ${branch} already exists at a different commit`,
-          remedy: `Delete the branch ${branch} if it is no longer needed.`,
-          retry: 'later',
-        })
-    },
+          )),
 
     async createPullRequest(repo, { branch, base, title, body }) {
       const pull = await ensureExists(

@@ -10,6 +10,7 @@ import {
   type Topic,
 } from '../../ports/forge.ts'
 import type { FileSource } from '../file-reader.ts'
+import { ensureBranch } from '../ensure-branch.ts'
 import { ensureExists, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import { syncAnnotations } from './annotations.ts'
@@ -230,22 +231,7 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
       }
     },
 
-    async createBranch(repo, branch, commit) {
-      const head = await ensureExists(
-        () => reader.branchHead(repo, branch),
-        async () => {
-          await client.request('creating a branch', z.unknown(), () => api.Branches.create(id(repo), branch, commit))
-          return commit
-        },
-      )
-      if (head !== commit)
-        throw new Problem({
-          code: 'forge.branch-taken',
-          what: `branch ${branch} already exists at a different commit`,
-          remedy: `Delete the branch ${branch} if it is no longer needed.`,
-          retry: 'later',
-        })
-    },
+    createBranch: (repo, branch, commit) => ensureBranch(branch, commit, () => reader.branchHead(repo, branch), () => client.request('creating a branch', z.unknown(), () => api.Branches.create(id(repo), branch, commit))),
 
     async createPullRequest(repo, { branch, base, title, body }) {
       return ensureExists(
