@@ -207,6 +207,10 @@ export const RunnerConfigDocument = z.strictObject({
       copyTo: z
         .string()
         .min(1)
+        .refine(
+          (text) => !/^[\w.@-]+:/.test(text),
+          'must be a directory on this machine: mount the share, or set `backup.etcd.s3` in the spec for a bucket',
+        )
         .describe(
           'An existing directory on another machine or disk, such as a mounted share. Copies are never deleted',
         ),

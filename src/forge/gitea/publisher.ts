@@ -113,7 +113,19 @@ export function giteaPublisher(client: GiteaClient, reader: ForgeReader, readTre
       }
     },
 
-    createBranch: (repo, branch, commit) => ensureBranch(branch, commit, () => reader.branchHead(repo, branch), () => client.in(repo).send('creating a branch', z.unknown(), 'POST', '/branches', { new_branch_name: branch, old_ref_name: commit })),
+    createBranch: (repo, branch, commit) =>
+      ensureBranch(
+        branch,
+        commit,
+        () => reader.branchHead(repo, branch),
+        () =>
+          client
+            .in(repo)
+            .send('creating a branch', z.unknown(), 'POST', '/branches', {
+              new_branch_name: branch,
+              old_ref_name: commit,
+            }),
+      ),
 
     createPullRequest: (repo, { branch, base, title, body }) =>
       ensureExists(

@@ -277,9 +277,16 @@ export function githubPublisher(client: GithubClient, reader: ForgeReader): Forg
       return commit.sha
     },
 
-    createBranch: (repo, branch, commit) => ensureBranch(branch, commit, () => reader.branchHead(repo, branch), () => named(repo, 'creating a branch', ({ octokit, owner, repo: name }) =>
+    createBranch: (repo, branch, commit) =>
+      ensureBranch(
+        branch,
+        commit,
+        () => reader.branchHead(repo, branch),
+        () =>
+          named(repo, 'creating a branch', ({ octokit, owner, repo: name }) =>
             octokit.rest.git.createRef({ owner, repo: name, ref: `refs/heads/${branch}`, sha: commit }),
-          )),
+          ),
+      ),
 
     async createPullRequest(repo, { branch, base, title, body }) {
       const pull = await ensureExists(

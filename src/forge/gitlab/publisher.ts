@@ -231,7 +231,13 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
       }
     },
 
-    createBranch: (repo, branch, commit) => ensureBranch(branch, commit, () => reader.branchHead(repo, branch), () => client.request('creating a branch', z.unknown(), () => api.Branches.create(id(repo), branch, commit))),
+    createBranch: (repo, branch, commit) =>
+      ensureBranch(
+        branch,
+        commit,
+        () => reader.branchHead(repo, branch),
+        () => client.request('creating a branch', z.unknown(), () => api.Branches.create(id(repo), branch, commit)),
+      ),
 
     async createPullRequest(repo, { branch, base, title, body }) {
       return ensureExists(

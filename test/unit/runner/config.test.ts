@@ -143,6 +143,13 @@ allow:
     expect(read(save(CLEAN))).toEqual(read(CLEAN))
   })
 
+  test.each(['s3://backups/home', 'nas:/backups', 'ada@nas.lan:backups'])(
+    '%s is not taken for a directory',
+    (where) => {
+      expect(mistakes(`backups: { copyTo: '${where}' }\n`)).toEqual([expect.stringContaining('mount the share')])
+    },
+  )
+
   test('an unquoted * is reported with the advice to quote it', () => {
     expect(mistakes('clusters: *\n')).toEqual([expect.stringContaining("as in '*'")])
   })
