@@ -89,6 +89,11 @@ test('no product directory other than the component registry has more than 26 fi
   expect(crowded.map(([directory]) => directory)).toEqual([])
 })
 
+test('only membership.ts reads the stored field `kubeadm` of a host, which covers K3s too', () => {
+  const readers = sources.filter((file) => /^(src|runner)\//.test(file) && /\.kubeadm [!=]==/.test(textOf.get(file) ?? ''))
+  expect(readers).toEqual(['src/core/model/membership.ts'])
+})
+
 test('no file has a catch-all name', () => {
   expect(
     sources.filter((file) => /(^|\/)(utils?|helpers?|types?|common|misc|manager|constants)\.(ts|js)$/.test(file)),
