@@ -90,7 +90,9 @@ test('no product directory other than the component registry has more than 26 fi
 })
 
 test('only membership.ts reads the stored field `kubeadm` of a host, which covers K3s too', () => {
-  const readers = sources.filter((file) => /^(src|runner)\//.test(file) && /\.kubeadm [!=]==/.test(textOf.get(file) ?? ''))
+  const readers = sources.filter(
+    (file) => /^(src|runner)\//.test(file) && /\.kubeadm [!=]==/.test(textOf.get(file) ?? ''),
+  )
   expect(readers).toEqual(['src/core/model/membership.ts'])
 })
 
