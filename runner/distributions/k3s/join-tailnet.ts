@@ -16,9 +16,9 @@ const LOGIN_TIMEOUT_S = 90
 const TIMEOUT_MS = (LOGIN_TIMEOUT_S + 90) * 1_000
 const MAX_QUOTED_CHARS = 300
 
-const INSPECT = shellScript('distributions/k3s/scripts/inspect-tailnet.sh')
-const JOIN = shellScript('distributions/k3s/scripts/join-tailnet.sh')
-const READ_PREFS = shellScript('distributions/k3s/scripts/read-tailscale-prefs.sh')
+const INSPECT = shellScript('distributions/k3s/scripts/tailnet/inspect.sh')
+const JOIN = shellScript('distributions/k3s/scripts/tailnet/join.sh')
+const READ_PREFS = shellScript('distributions/k3s/scripts/tailnet/read-prefs.sh')
 
 export const joinTailnet: Action<'join-tailnet', Lan> = {
   timeoutMs: TIMEOUT_MS + 2 * INSPECT_TIMEOUT_MS,

@@ -7,8 +7,8 @@
 
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-source ../../../host/scripts/guard.sh
-source ../../../host/scripts/tailnet-state.sh
+source ../../../../host/scripts/guard.sh
+source ../../../../host/scripts/tailnet-state.sh
 fail() { echo "error: $1" >&2; exit 1; }
 key=/run/slipway/tailnet-key
 trap 'rm -f /run/slipway/tailnet-key' EXIT

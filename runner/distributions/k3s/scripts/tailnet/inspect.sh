@@ -2,7 +2,7 @@
 # INTERFACE.
 
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-source ../../../host/scripts/tailnet-state.sh
+source ../../../../host/scripts/tailnet-state.sh
 for _ in $(seq 30); do
   report=$(tailnet_state "$INTERFACE")
   # Tailscale has no state yet just after a boot.
