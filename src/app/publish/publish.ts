@@ -22,7 +22,10 @@ import { runComment } from './run-comment.ts'
 import { recordJobState } from '../state/cluster-counts.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
 
-/** Attempts per subject, with backoff from 10 seconds to 30 minutes: about three hours in total. */
+/**
+ * Attempts per subject, with backoff from 10 seconds to 30 minutes: about three hours in total. A plan is retried for as
+ * long as its pull request is stored, because an outdated check allows or blocks a merge.
+ */
 const ATTEMPTS = 12
 const FIRST_WAIT_MS = 10_000
 const LONGEST_WAIT_MS = 1_800_000
@@ -92,7 +95,7 @@ export const publishTask: TaskDefinition<Subject> = {
       await writeChangedParts(app, subject, parts, () => save({ ...shown, parts }))
       if (shown?.trouble || digest(parts) !== digest(before)) await save({ parts, at: await app.store.now() })
     } catch (error) {
-      const trouble = backoffAfter(error, shown?.trouble?.attempts ?? 0, await app.store.now())
+      const trouble = backoffAfter(subject, error, shown?.trouble?.attempts ?? 0, await app.store.now())
       await save({ ...shown, parts, trouble })
       app.log[trouble.attempts === 0 ? 'error' : 'warn']('failed to publish', { subject: path(subject), error })
       if (trouble.attempts > 0) await scheduleTask(app, publishTask, subject, trouble.notBefore)
@@ -107,12 +110,12 @@ function heldUntil(shown: ShownDocument | undefined, now: Instant): Instant | un
 }
 
 /** The retry state after a failure: the number of attempts (0 means given up) and the time of the next one. */
-function backoffAfter(error: unknown, before: number, now: string): NonNullable<ShownDocument['trouble']> {
+function backoffAfter({ kind }: Subject, error: unknown, before: number, now: string): NonNullable<ShownDocument['trouble']> {
   const attempts = before + 1
   if (error instanceof Problem && error.retry === 'never')
     return { attempts: 0, notBefore: after(now, REJECTED_WAIT_MS) }
   return {
-    attempts: attempts >= ATTEMPTS ? 0 : attempts,
+    attempts: attempts >= ATTEMPTS && kind !== 'plan' ? 0 : attempts,
     notBefore: after(now, Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** before)),
   }
 }

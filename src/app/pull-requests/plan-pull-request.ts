@@ -43,6 +43,9 @@ const OWN_BRANCHES = /^slipway\/(?:bundle|identity|credential)-/
 /** Attempts when the head or the document changes during planning. After that, the next webhook or catch-up plans it. */
 const MAX_ATTEMPTS = 5
 
+/** The pause after the end of a cooling-off period has used up its attempts. */
+const RETRY_ROUND_MS = 1_800_000
+
 /**
  * Plans an open pull request, publishes the result as a comment and a check, and commits the bundle to its branch. A
  * pull request from a fork is planned from its files alone: no facts, no runner, no commit.
@@ -115,6 +118,12 @@ export const endCoolingOffTask: TaskDefinition<{ readonly repo: RepoRef; readonl
   name: 'end-cooling-off',
   key: z.object({ repo: StoredRepo, number: z.int() }),
   run: (app, { repo, number }) => planPullRequest(app, repo, number, { force: true }),
+  // Nothing else would make the check pass after a long outage of the forge.
+  async giveUp(app, key, reason) {
+    const pull = (await app.store.get<PullRequestDocument>(keys.pull(key.repo, key.number)))?.value
+    if (reason === 'failed' && pull?.state === 'open' && pull.deletions !== undefined)
+      await scheduleTask(app, endCoolingOffTask, key, after(await app.store.now(), RETRY_ROUND_MS))
+  },
 }
 
 interface DeletionReview {
