@@ -5,6 +5,7 @@ import { inlineCode } from '../../core/report/escape.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import type { App } from '../app.ts'
 import { destructionKeys, wasListedAt } from '../approvals/listed-changes.ts'
+import { requestTerm } from '../forge-terms.ts'
 import { destroysCluster, policyBefore } from '../jobs/evaluate-policy.ts'
 import { AWAITING_FACTS } from '../jobs/plan-job.ts'
 import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
@@ -42,7 +43,7 @@ export async function approveJob(
   if (command === 'destroy' && !destroysAll)
     return 'is not marked for destruction. Merge `lifecycle: destroy` into its cluster file first.'
   if (stored?.job.state === 'succeeded' && stored.asked === cluster.wanted?.asked)
-    return 'is up to date as of the last facts. Comment `/slipway plan` to refresh them.'
+    return describeUpToDate(app, cluster, pull)
   const from = stored?.plan && stored.job.order.pull
   if (from !== undefined && from !== pull)
     return `the plan belongs to ${pullRequestPrefix(cluster.repo.forge)}${from}, so nothing was started. Review it and comment \`/slipway ${destroysAll ? `destroy ${cluster.cluster}` : 'apply'}\` there.`
@@ -90,6 +91,14 @@ export async function approveJob(
   }
   const job = await newestJob(app, cluster)
   return job ? describeJob(job) : 'has no job yet.'
+}
+
+/** A user who approves a plan before its merge must learn that the approval does not count. */
+async function describeUpToDate(app: App, { repo, cluster }: ClusterDocument, number: number): Promise<string> {
+  const pull = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
+  return pull?.state === 'open' && pull.changes?.includes(cluster) === true
+    ? `nothing was approved, because this ${requestTerm(repo)} is not merged yet. Merge it, and comment again if its run waits for approval.`
+    : 'is up to date as of the last facts. Comment `/slipway plan` to refresh them.'
 }
 
 /**
