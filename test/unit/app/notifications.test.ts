@@ -159,3 +159,23 @@ test('reports certificates and keys when their dates arrive, without new facts',
     [1, 1],
   ])
 })
+
+test('reports a released volume once, and again a day before it expires', async () => {
+  const { h, runner, phone, upload } = await start()
+  await merged(h)
+  const facts = await finishRun(h, runner)
+  const releasedAt = await h.app.store.now()
+  const expiresAt = new Date(Date.parse(releasedAt) + 72 * HOUR_MS).toISOString()
+  const volume = { name: 'pvc-1', state: 'retained', storageClass: 'local-path', releasedAt, expiresAt } as const
+  for (const count of [1, 2]) {
+    const volumes = { protected: count, unprotected: 0, released: [volume], retainedByNode: {} }
+    await upload({ ...facts, kubernetes: { ...facts.kubernetes!, volumes } })
+  }
+  const types = () => phone.received.map(({ type }) => type).filter((type) => type.startsWith('volume.'))
+  h.advance(47 * HOUR_MS)
+  await h.drain()
+  expect(types()).toEqual(['volume.released'])
+  h.advance(HOUR_MS)
+  await h.drain()
+  expect(types()).toEqual(['volume.released', 'volume.expiring'])
+})
