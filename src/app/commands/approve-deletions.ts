@@ -9,7 +9,7 @@ import { keys, type PullRequestDocument, RETENTION_MS } from '../state/documents
 import { updateDocument } from '../state/update-document.ts'
 import type { CommandContext } from './command-context.ts'
 
-// `/slipway apply` and `/slipway cancel` on an open pull request whose merge deletes data. The caller has checked the
+// `/slipway apply` and `/slipway cancel` on an unmerged pull request whose merge deletes data. The caller has checked the
 // author's permission. Both return the reply, or `undefined` if the command does not concern such deletions.
 
 const NOT_LISTED =
@@ -35,7 +35,8 @@ export async function approveDeletions(
   const listed = new Set(losses)
   const { document, changed } = await updatePullRequest(app, repo, number, (pull) => {
     const { deletions } = pull
-    if (!deletions?.losses.every((loss) => listed.has(loss)) || precedesCancel(given, pull.lastCancel)) return undefined
+    if (pull.state !== 'open' || precedesCancel(given, pull.lastCancel)) return undefined
+    if (!deletions?.losses.every((loss) => listed.has(loss))) return undefined
     const repeated = deletions.approvals.some(({ login }) => login.toLowerCase() === author.toLowerCase())
     const approvals = [...deletions.approvals, ...(repeated ? [] : [{ login: author, at, writtenAt: given.at }])]
     return { ...pull, deletions: { ...deletions, approvals, approved: false } }
@@ -56,7 +57,8 @@ export async function withdrawDeletions(
   { pull: number, given }: CommandContext,
 ): Promise<string | undefined> {
   let wasApproved = false
-  // The time is recorded even without approvals, because an earlier one may still be on its way.
+  // The time is recorded even without approvals, because an earlier one may still be on its way. A closed pull request
+  // counts too, because it keeps its approvals when it is reopened.
   const { changed } = await updatePullRequest(app, repo, number, (pull) => {
     const { deletions } = pull
     if (deletions && !concerns(clusters, deletions.losses)) return undefined
@@ -86,12 +88,12 @@ async function updatePullRequest(
   app: App,
   repo: RepoRef,
   number: number,
-  change: (open: PullRequestDocument) => PullRequestDocument | undefined,
+  change: (unmerged: PullRequestDocument) => PullRequestDocument | undefined,
 ) {
   return updateDocument<PullRequestDocument>(
     app.store,
     keys.pull(repo, number),
-    (pull) => (pull?.state === 'open' ? change(pull) : undefined),
+    (pull) => (pull === undefined || pull.state === 'merged' ? undefined : change(pull)),
     { expiresAt: after(await app.store.now(), RETENTION_MS) },
   )
 }

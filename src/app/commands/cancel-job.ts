@@ -1,11 +1,36 @@
 import { lastCancel } from '../../core/policy/approval-order.ts'
 import { inlineCode } from '../../core/report/escape.ts'
+import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App } from '../app.ts'
 import { reconcileCluster } from '../jobs/reconcile-cluster.ts'
 import { schedulePublish } from '../publish/publish.ts'
 import { type ClusterDocument, type JobDocument, keys, RETENTION_MS } from '../state/documents.ts'
 import { updateDocument } from '../state/update-document.ts'
+import { scheduleRepair } from '../tasks/cluster-tasks.ts'
 import type { CommandContext } from './command-context.ts'
+
+/**
+ * A cancel that withdraws the approvals of a pull request's deletions may also be meant for a destructive run, so it stops
+ * those too. Other runs continue.
+ * @returns A reply for each cluster with such a run.
+ */
+export async function cancelDestructions(
+  app: App,
+  repo: RepoRef,
+  names: readonly string[],
+  context: CommandContext,
+): Promise<readonly string[]> {
+  const replies: string[] = []
+  for (const name of names) {
+    const cluster = (await app.store.get<ClusterDocument>(keys.cluster(repo, name)))?.value
+    if (cluster?.job === undefined) continue
+    const { job, plan } = (await app.store.get<JobDocument>(keys.job(cluster.job)))?.value ?? {}
+    if (job?.state === 'succeeded' || plan === undefined || plan.destroys.length === 0) continue
+    await scheduleRepair(app, repo, name)
+    replies.push(`${inlineCode(name)}: ${await cancelJob(app, cluster, context)}`)
+  }
+  return replies
+}
 
 /** Cancels a cluster's job. A restart needs all approvals again, even if the job had already stopped. */
 export async function cancelJob(

@@ -10,7 +10,7 @@ import { syncPullRequest } from '../sync/sync-pull-request.ts'
 import { scheduleRepair } from '../tasks/cluster-tasks.ts'
 import { approveDeletions, withdrawDeletions } from './approve-deletions.ts'
 import { approveJob } from './approve-job.ts'
-import { cancelJob } from './cancel-job.ts'
+import { cancelDestructions, cancelJob } from './cancel-job.ts'
 import type { CommandContext } from './command-context.ts'
 import { describeJob, describeRunning } from './describe-job.ts'
 import { replan } from './refresh-cluster.ts'
@@ -34,15 +34,17 @@ export async function executeCommand(
     await syncPullRequest(app, repo, number, { force: true, rerunId: `comment-${context.commentId}` })
     return []
   }
-  if (command.kind === 'apply' || command.kind === 'cancel') {
-    const handle = command.kind === 'apply' ? approveDeletions : withdrawDeletions
-    const reply = await handle(app, repo, command.clusters, context)
+  if (command.kind === 'apply') {
+    const reply = await approveDeletions(app, repo, command.clusters, context)
     if (reply !== undefined) return [reply]
   }
+  const withdrawn =
+    command.kind === 'cancel' ? await withdrawDeletions(app, repo, command.clusters, context) : undefined
   const pull = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
   const touched = Object.keys(pull?.clusters ?? {})
   const named = command.kind === 'destroy' ? [command.cluster] : command.clusters
   const names = named.length > 0 ? named : touched
+  if (withdrawn !== undefined) return [withdrawn, ...(await cancelDestructions(app, repo, names, context))]
   if (names.length === 0) return [`This ${requestTerm(repo)} changes no cluster. Add a cluster name to the command.`]
   const replies: string[] = []
   if (command.kind === 'rotate') {

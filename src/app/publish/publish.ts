@@ -110,7 +110,12 @@ function heldUntil(shown: ShownDocument | undefined, now: Instant): Instant | un
 }
 
 /** The retry state after a failure: the number of attempts (0 means given up) and the time of the next one. */
-function backoffAfter({ kind }: Subject, error: unknown, before: number, now: string): NonNullable<ShownDocument['trouble']> {
+function backoffAfter(
+  { kind }: Subject,
+  error: unknown,
+  before: number,
+  now: string,
+): NonNullable<ShownDocument['trouble']> {
   const attempts = before + 1
   if (error instanceof Problem && error.retry === 'never')
     return { attempts: 0, notBefore: after(now, REJECTED_WAIT_MS) }

@@ -67,8 +67,10 @@ export function readCommands(comment: string): readonly Command[] {
 function readCommand(line: string): Command | undefined {
   const match = /^\/slipway(?:[ \t]+(.*))?$/i.exec(line.trimEnd())
   if (match === null) return undefined
-  const [typed = '', ...clusters] = (match[1] ?? '').split(/[ \t]+/)
-  // A phone capitalizes the first word, and a cancel must not be lost to that.
+  const text = match[1] ?? ''
+  // A phone adds capitals and a full stop. A cancel must not be lost to that, because in an outage no reply says so.
+  const cancel = /^cancel\b/i.test(text) ? text.toLowerCase().replaceAll(/[.,!]/g, ' ').trimEnd() : undefined
+  const [typed = '', ...clusters] = (cancel ?? text).split(/[ \t]+/)
   const word = typed.toLowerCase()
   if (word === 'rotate' || word === 'revoke') return readKeyCommand(word, clusters)
   if (word === 'destroy') {

@@ -1,9 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { claim } from '../../support/manifests.ts'
 import { approvalScenario, claimFile, POLICY, policyText } from './approval-scenario.ts'
+import { finishRun } from './built-cluster.ts'
 import { numbered } from './fake-runner.ts'
 import { type Harness, homeSpec } from './harness.ts'
-import { jobOf, SPEC } from './scenario.ts'
+import { jobOf, openAndPlan, SPEC } from './scenario.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -15,6 +16,14 @@ async function say(h: Harness, number: number, who: string, text = '/slipway app
   const id = h.forge.say(number, who, text)
   await deliver(h, number, id)
   return id
+}
+
+/** Lets time pass without running every poll in between. */
+async function skipHours(h: Harness, hours: number): Promise<void> {
+  for (let passedMs = 0; passedMs < hours * HOUR_MS; passedMs += 20 * MINUTE_MS) {
+    h.advance(20 * MINUTE_MS)
+    await h.drain()
+  }
 }
 
 /** A merged plan that destroys the VM `old-1`. */
@@ -50,6 +59,7 @@ async function deletion(approvals = 1, coolingOff = '0s') {
 describe('a destructive run', () => {
   test.each([
     ['does not start after a cancel', 'ada', '/slipway cancel', false],
+    ['does not start after a cancel with a full stop', 'ada', '/slipway cancel.', false],
     ['starts after other comments', 'ada', 'Looks good', true],
     ['starts after a stranger’s cancel', 'stranger', '/slipway cancel', true],
     ['starts after a cancel for another cluster', 'ada', '/slipway cancel lab', true],
@@ -62,6 +72,20 @@ describe('a destructive run', () => {
     expect(await starts()).toBe(expected)
     expect((await jobOf(h))?.state).toBe(expected ? 'running' : 'cancelled')
   })
+
+  test.each(['/slipway cancel', '/slipway cancel home'])(
+    'does not start after a "%s" that also withdraws the approvals of another pull request',
+    async (text) => {
+      const { h, number, starts } = await destructivePlan(1, '0s')
+      h.forge.push('change', { [claimFile('photos')]: null })
+      const other = h.forge.open('change')
+      await h.hint({ kind: 'pull-changed', number: other })
+      for (const pull of [number, other]) await say(h, pull, 'ada')
+      await say(h, other, 'grace', text)
+      expect(await starts()).toBe(false)
+      expect(h.forge.checks.get(h.forge.head('change'))?.state).toBe('failure')
+    },
+  )
 
   test('waits while the comments cannot be read', async () => {
     const { h, runner, number, starts } = await destructivePlan(1, '0s')
@@ -182,6 +206,23 @@ describe('an approval of a destructive plan', () => {
     expect(await starts()).toBe(false)
   })
 
+  test('does not count before the merge, and the reply says so', async () => {
+    const { h, runner } = await approvalScenario(1, '0s')
+    const facts = await finishRun(h, runner)
+    const retention = { days: 7, exemptClasses: ['scratch'] }
+    const volumes = { retention, protected: 1, unprotected: 0, released: [], retainedByNode: {} }
+    await runner.facts({ ...facts, kubernetes: { ...facts.kubernetes!, volumes } })
+    const number = await openAndPlan(h, { spec: `${homeSpec()}  storage: { retainDeleted: 1d }\n`, branch: 'shorter' })
+    await say(h, number, 'ada')
+    expect(h.forge.comments.get(`${number}/run`)).toContain('not merged yet')
+    h.forge.merge(number)
+    await h.hint({ kind: 'pull-changed', number })
+    expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.approvals' } })
+    expect(h.forge.comments.get(`${number}/run`)).toContain('Weakens volume retention')
+    await say(h, number, 'ada')
+    expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+  })
+
   test('after a direct push counts once a reply has listed the VMs', async () => {
     const { h, number, starts } = await destructivePlan(1, '0s')
     const commit = h.forge.push('main', { [SPEC]: homeSpec(['w-1', 'w-2']) })
@@ -262,6 +303,51 @@ describe('an approval of deletions', () => {
     const id = h.forge.say(number, 'ada', '/slipway apply')
     await say(h, number, 'grace', '/slipway cancel')
     await deliver(h, number, id)
+    expect(check()).toBe('failure')
+  })
+
+  test('is withdrawn without stopping a run that destroys nothing', async () => {
+    const { h, number, check } = await deletion()
+    await say(h, number, 'ada')
+    await say(h, number, 'ada', '/slipway cancel')
+    expect(check()).toBe('failure')
+    expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+  })
+
+  test('is withdrawn by a cancel while the pull request is closed', async () => {
+    const { h, number, check } = await deletion()
+    await say(h, number, 'ada')
+    const pullRequest = h.forge.pullRequest.bind(h.forge)
+    h.forge.pullRequest = async (...args) => ({ ...(await pullRequest(...args))!, state: 'closed' })
+    await h.hint({ kind: 'pull-changed', number })
+    await say(h, number, 'ada', '/slipway cancel')
+    h.forge.pullRequest = pullRequest
+    await h.hint({ kind: 'pull-changed', number })
+    expect(check()).toBe('failure')
+  })
+
+  test('passes the check after the forge was down for hours at the end of the cooling-off period', async () => {
+    const { h, number, check } = await deletion(1, '10m')
+    await say(h, number, 'ada')
+    const pullRequest = h.forge.pullRequest.bind(h.forge)
+    h.forge.pullRequest = () => Promise.reject(DOWN)
+    await skipHours(h, 6)
+    h.forge.pullRequest = pullRequest
+    expect(check()).toBe('failure')
+    await skipHours(h, 1)
+    expect(check()).toBe('success')
+  })
+
+  test('is withdrawn although the check could not be written for hours', async () => {
+    const { h, number, check } = await deletion()
+    await say(h, number, 'ada')
+    const upsertCheck = h.forge.upsertCheck.bind(h.forge)
+    h.forge.upsertCheck = () => Promise.reject(DOWN)
+    await say(h, number, 'ada', '/slipway cancel')
+    await skipHours(h, 8)
+    h.forge.upsertCheck = upsertCheck
+    expect(check()).toBe('success')
+    await skipHours(h, 1)
     expect(check()).toBe('failure')
   })
 

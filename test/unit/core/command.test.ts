@@ -31,9 +31,18 @@ test('inline code does not hide a later command', () => {
   expect(readCommands('<!-- `so`\n/slipway apply\n-->')).toEqual([])
 })
 
-test.for(['/Slipway cancel', '/slipway Cancel', '/SLIPWAY CANCEL'])('%s cancels', (text) => {
-  expect(readCommands(text)).toEqual([{ kind: 'cancel', clusters: [] }])
+test('only a cancel may have punctuation and capitalized names', () => {
+  expect(readCommands('/slipway cancel Home, lab!')).toEqual([{ kind: 'cancel', clusters: ['home', 'lab'] }])
+  for (const text of ['apply.', 'destroy Home', 'cancelled', 'cancel?'])
+    expect(readCommands(`/slipway ${text}`)).toMatchObject([{ kind: 'unknown' }])
 })
+
+test.for(['/Slipway cancel', '/slipway Cancel', '/SLIPWAY CANCEL', '/slipway cancel.', '/slipway cancel !!'])(
+  '%s cancels',
+  (text) => {
+    expect(readCommands(text)).toEqual([{ kind: 'cancel', clusters: [] }])
+  },
+)
 
 test('an unrecognized command gets a reply and has no effect', () => {
   expect(readCommands('/slipway')).toEqual([{ kind: 'unknown', word: '' }])
