@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { MIRROR_ADDRESS } from '../../sim/lan-world/lan-world.ts'
+import { TASKS } from '../../src/app/background/registry.ts'
 import { validatedStore } from '../../src/app/state/validated-store.ts'
 import type { Job } from '../../src/core/model/job.ts'
 import { type Plan, PLANNER } from '../../src/core/model/plan.ts'
@@ -12,11 +13,11 @@ import { machineStates } from '../e2e/impact.ts'
 import { CURRENT, type SlipwayProcess, unpackRelease } from './release.ts'
 import { REPOSITORY, type UpgradeSite, upgradeSite } from './upgrade-site.ts'
 
-/** The releases that wrote format versions 1 and 2. */
+/** The releases that wrote format versions 1 and 2. The first logs the app's note at every poll, the second once. */
 const UPGRADES = [
-  { commit: '66f5c2e', planner: 1, distribution: 'kubeadm' },
-  { commit: '66f5c2e', planner: 1, distribution: 'k3s' },
-  { commit: 'e9648db2', planner: 2, distribution: 'kubeadm' },
+  { commit: '66f5c2e', planner: 1, notes: 2, distribution: 'kubeadm' },
+  { commit: '66f5c2e', planner: 1, notes: 2, distribution: 'k3s' },
+  { commit: 'e9648db2', planner: 2, notes: 1, distribution: 'kubeadm' },
 ]
 
 /** States in which a job makes no more progress by itself. */
@@ -45,112 +46,123 @@ ${[machine('cp-1', 'control-plane', 1), ...workers.map((name, index) => machine(
 `
 
 // The tests of one group are the consecutive stages of one upgrade.
-describe.each(UPGRADES)('upgrading from $commit with a $distribution cluster', ({ commit, planner, distribution }) => {
-  const OLD = unpackRelease(commit)
-  const built = clusterSpec(distribution, ['w-1'])
-  const grown = clusterSpec(distribution, ['w-1', 'w-2'])
-  let site: UpgradeSite
-  let app: SlipwayProcess
-  let backup: string
-  let queuedPullRequest: number
-  let lives: ReturnType<typeof machineStates>
+describe.each(UPGRADES)(
+  'upgrading from $commit with a $distribution cluster',
+  ({ commit, planner, notes, distribution }) => {
+    const OLD = unpackRelease(commit)
+    const built = clusterSpec(distribution, ['w-1'])
+    const grown = clusterSpec(distribution, ['w-1', 'w-2'])
+    let site: UpgradeSite
+    let app: SlipwayProcess
+    let backup: string
+    let queuedPullRequest: number
+    let lives: ReturnType<typeof machineStates>
 
-  const jobIn = (pull: number, states: readonly string[]): Promise<Job> =>
-    site.waitFor(`the job of #${pull} to be ${states.join(' or ')}`, () => {
-      const job = readJob(site, pull)
-      return job !== undefined && states.includes(job.state) && job
+    const jobIn = (pull: number, states: readonly string[]): Promise<Job> =>
+      site.waitFor(`the job of #${pull} to be ${states.join(' or ')}`, () => {
+        const job = readJob(site, pull)
+        return job !== undefined && states.includes(job.state) && job
+      })
+    const setPhoto = (value: string): Promise<string> =>
+      site.kubectl(
+        ['apply', '-f', '-'],
+        JSON.stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'photos' }, data: { value } }),
+      )
+
+    beforeAll(async () => {
+      site = await upgradeSite()
+      app = await site.startApp(OLD)
+      const { token } = await site.run<{ token: string }>(OLD, ['token', 'create', '--repo', REPOSITORY])
+      site.write('token', token)
+      await site.run(OLD, ['runner', 'enroll', '--name', 'closet', '--token-file', 'token'])
+      const runner = site.start(OLD, 'runner', 'start')
+      const first = await jobIn(await site.merge(built), ENDED)
+      if (first.state !== 'succeeded') throw new Error(`The old release built no cluster: ${JSON.stringify(first)}`)
+      await runner.stop()
+
+      site.checkOut(built)
+      await setPhoto('before the backup')
+      backup = (await site.run<{ file: string }>(OLD, ['backup', 'now', 'home', ...KNOWN_HOSTS])).file
+      await setPhoto('after the backup')
+
+      queuedPullRequest = await site.merge(grown)
+      await jobIn(queuedPullRequest, ['queued'])
+      lives = machineStates(site.world)
     })
-  const setPhoto = (value: string): Promise<string> =>
-    site.kubectl(
-      ['apply', '-f', '-'],
-      JSON.stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'photos' }, data: { value } }),
-    )
+    afterAll(() => site?.close())
 
-  beforeAll(async () => {
-    site = await upgradeSite()
-    app = await site.startApp(OLD)
-    const { token } = await site.run<{ token: string }>(OLD, ['token', 'create', '--repo', REPOSITORY])
-    site.write('token', token)
-    await site.run(OLD, ['runner', 'enroll', '--name', 'closet', '--token-file', 'token'])
-    const runner = site.start(OLD, 'runner', 'start')
-    const first = await jobIn(await site.merge(built), ENDED)
-    if (first.state !== 'succeeded') throw new Error(`The old release built no cluster: ${JSON.stringify(first)}`)
-    await runner.stop()
+    test('a new runner takes no job from the old app and says to upgrade the app', async () => {
+      // A copy, so that the old runner finds its state as it left it.
+      cpSync(join(site.folder, 'state'), join(site.folder, 'state-copy'), { recursive: true })
+      site.write('copy.yaml', site.runnerYaml('state-copy'))
+      const runner = site.start(CURRENT, '--config', 'copy.yaml', 'runner', 'start')
+      await site.waitFor('the advice', () => runner.output().includes('upgrade the app'))
+      await runner.stop()
+      expect(readJob(site, queuedPullRequest)).toMatchObject({ state: 'queued', order: { planner } })
+    })
 
-    site.checkOut(built)
-    await setPhoto('before the backup')
-    backup = (await site.run<{ file: string }>(OLD, ['backup', 'now', 'home', ...KNOWN_HOSTS])).file
-    await setPhoto('after the backup')
+    test('the new app reads every document and plans the queued job again', async () => {
+      await app.stop()
+      const sqlite = sqliteStore(join(site.folder, 'app.sqlite'))
+      const errors: string[] = []
+      const store = validatedStore(sqlite, { error: (message) => void errors.push(message) })
+      // The task queue reads its own documents, with its own schemas.
+      const stored = (await sqlite.list('')).filter(({ key }) => !/^(task|due)\//.test(key))
+      expect(await Promise.all(stored.map(({ key }) => store.get(key)))).toEqual(stored)
+      expect(errors).toEqual([])
+      for (const { value } of await sqlite.list<{ name: string; key: string }>('task/')) {
+        const task = TASKS.find(({ name }) => name === value.name)
+        expect(task?.key.safeParse(JSON.parse(value.key))).toMatchObject({ success: true })
+      }
+      sqlite.close()
 
-    queuedPullRequest = await site.merge(grown)
-    await jobIn(queuedPullRequest, ['queued'])
-    lives = machineStates(site.world)
-  })
-  afterAll(() => site?.close())
+      app = await site.startApp(CURRENT)
+      await site.waitFor('the new plan', () => readJob(site, queuedPullRequest)?.order.planner === PLANNER)
+      expect(readJob(site, queuedPullRequest)?.state).toBe('queued')
+    })
 
-  test('a new runner takes no job from the old app and says to upgrade the app', async () => {
-    // A copy, so that the old runner finds its state as it left it.
-    cpSync(join(site.folder, 'state'), join(site.folder, 'state-copy'), { recursive: true })
-    site.write('copy.yaml', site.runnerYaml('state-copy'))
-    const runner = site.start(CURRENT, '--config', 'copy.yaml', 'runner', 'start')
-    await site.waitFor('the advice', () => runner.output().includes('upgrade the app'))
-    await runner.stop()
-    expect(readJob(site, queuedPullRequest)).toMatchObject({ state: 'queued', order: { planner } })
-  })
+    test('the old runner keeps polling, and both it and the pull request are told to upgrade it', async () => {
+      const runner = site.start(OLD, 'runner', 'start')
+      // It logs the note only after the response has passed its strict schema.
+      await site.waitFor('the note', () => runner.output().split('upgrade the runner').length > notes)
+      await site.waitFor('the comment', async () =>
+        (await site.comment(queuedPullRequest, 'run'))?.includes('upgrade the runner'),
+      )
+      await runner.stop()
+      expect(runner.output()).not.toMatch(/asking for work|poll failed/)
+      expect(readJob(site, queuedPullRequest)?.state).toBe('queued')
+    })
 
-  test('the new app reads every document and plans the queued job again', async () => {
-    await app.stop()
-    const sqlite = sqliteStore(join(site.folder, 'app.sqlite'))
-    const errors: string[] = []
-    const documents = await validatedStore(sqlite, { error: (message) => void errors.push(message) }).list('')
-    expect(errors).toEqual([])
-    expect(documents).toEqual(await sqlite.list(''))
-    sqlite.close()
+    test('the upgrade alone plans nothing', async () => {
+      const { clusters } = await site.run<{ clusters: { plan: Plan }[] }>(
+        CURRENT,
+        ['plan', 'home', '--facts', 'live', ...KNOWN_HOSTS],
+        [0, 2],
+      )
+      expect(clusters[0]?.plan.steps.map(({ id, impact }) => `${id}: ${impact}`)).toEqual([])
+    })
 
-    app = await site.startApp(CURRENT)
-    await site.waitFor('the new plan', () => readJob(site, queuedPullRequest)?.order.planner === PLANNER)
-    expect(readJob(site, queuedPullRequest)?.state).toBe('queued')
-  })
+    test('the new runner joins the worker and restarts nothing on the existing nodes', async () => {
+      const runner = site.start(CURRENT, 'runner', 'start')
+      expect(await jobIn(queuedPullRequest, ENDED)).toMatchObject({ state: 'succeeded' })
+      await runner.stop()
+      expect(await site.kubectl(['get', 'nodes', '-o', 'name'])).toBe('node/cp-1\nnode/w-1\nnode/w-2')
+      expect([...lives.keys()].toSorted()).toEqual(['cp-1', 'w-1'])
+      expect(Object.fromEntries(machineStates(site.world))).toMatchObject(Object.fromEntries(lives))
+      expect(app.output() + runner.output()).not.toContain('"level":"error"')
+    })
 
-  test('the old runner keeps polling, and both it and the pull request are told to upgrade it', async () => {
-    const runner = site.start(OLD, 'runner', 'start')
-    // It logs the note only after the response has passed its strict schema.
-    await site.waitFor('two polls', () => runner.output().split('upgrade the runner').length > 2)
-    await site.waitFor('the comment', async () =>
-      (await site.comment(queuedPullRequest, 'run'))?.includes('upgrade the runner'),
-    )
-    await runner.stop()
-    expect(runner.output()).not.toMatch(/asking for work|poll failed/)
-    expect(readJob(site, queuedPullRequest)?.state).toBe('queued')
-  })
-
-  test('the upgrade alone plans nothing', async () => {
-    const { clusters } = await site.run<{ clusters: { plan: Plan }[] }>(
-      CURRENT,
-      ['plan', 'home', '--facts', 'live', ...KNOWN_HOSTS],
-      [0, 2],
-    )
-    expect(clusters[0]?.plan.steps.map(({ id, impact }) => `${id}: ${impact}`)).toEqual([])
-  })
-
-  test('the new runner joins the worker and restarts nothing on the existing nodes', async () => {
-    const runner = site.start(CURRENT, 'runner', 'start')
-    expect(await jobIn(queuedPullRequest, ENDED)).toMatchObject({ state: 'succeeded' })
-    await runner.stop()
-    expect(await site.kubectl(['get', 'nodes', '-o', 'name'])).toBe('node/cp-1\nnode/w-1\nnode/w-2')
-    expect([...lives.keys()].toSorted()).toEqual(['cp-1', 'w-1'])
-    expect(Object.fromEntries(machineStates(site.world))).toMatchObject(Object.fromEntries(lives))
-    expect(app.output() + runner.output()).not.toContain('"level":"error"')
-  })
-
-  test('the old backup restores', async () => {
-    site.write('recovery.agekey', `${recovery.identity}\n`)
-    site.checkOut(grown)
-    const restore = ['backup', 'restore', 'home', '--from', backup, '--identity', 'recovery.agekey', '--over', 'home']
-    expect(await site.run(CURRENT, [...restore, '--yes', ...KNOWN_HOSTS])).toMatchObject({ outcome: 'restored' })
-    expect(await site.kubectl(['get', 'configmap', 'photos', '-o', 'jsonpath={.data.value}'])).toBe('before the backup')
-  })
-})
+    test('the old backup restores', async () => {
+      site.write('recovery.agekey', `${recovery.identity}\n`)
+      site.checkOut(grown)
+      const restore = ['backup', 'restore', 'home', '--from', backup, '--identity', 'recovery.agekey', '--over', 'home']
+      expect(await site.run(CURRENT, [...restore, '--yes', ...KNOWN_HOSTS])).toMatchObject({ outcome: 'restored' })
+      expect(await site.kubectl(['get', 'configmap', 'photos', '-o', 'jsonpath={.data.value}'])).toBe(
+        'before the backup',
+      )
+    })
+  },
+)
 
 /** Reads the job of a pull request without opening the database for writing, which would raise its format version. */
 function readJob({ folder }: UpgradeSite, pull: number): Job | undefined {
