@@ -46,7 +46,7 @@ describe('webhooks', () => {
     expect(await status('/webhooks/github', post('{"ignored":"d1"}'))).toBe(202)
     expect(await status('/webhooks/github', post('{}', 'guess'))).toBe(401)
     expect(await status('/webhooks/gitlab', post('{}'))).toBe(401)
-    expect(await status('/webhooks/gitea', post('{}'))).toBe(404)
+    expect(await status('/webhooks/bitbucket', post('{}'))).toBe(404)
     expect(await status('/webhooks/github', { method: 'GET' })).toBe(404)
     expect(await status('/webhooks/github', post('x'.repeat(26_000_001)))).toBe(413)
     const metrics = await (await handler.request('/metrics')).text()
