@@ -12,6 +12,7 @@ const withDisks = (extraDisks: readonly ExtraDisk[], path = '/var/lib/scratch'):
   homeSpec({
     machines: [plane!, vm('w-1', { extraDisks })],
     components: { scratch: { class: 'scratch', default: false, path, purpose: 'scratch' } },
+    storage: { retainDeleted: 'off', exemptClasses: [] },
   })
 const running = (spec: ClusterSpec): Facts => applied(planOf(spec), noFacts(spec.name))
 const stepsOf = (spec: ClusterSpec, facts: Facts) =>
