@@ -116,6 +116,9 @@ export async function openContainer(options: ContainerOptions): Promise<Guest> {
     const closed = new Promise((resolve) => child.once('close', resolve))
     await end()
     await closed
+    // Unfinished connections keep the network namespace alive for a minute, and it would go on answering at this address.
+    // The link is already gone if there were none.
+    await runCommand('ip', 'link', 'delete', `vb-${network.bridge}-${name}`).catch(() => undefined)
     await groups.empty()
   }
   const cutPower = async (): Promise<void> => {
