@@ -119,12 +119,10 @@ export function giteaPublisher(client: GiteaClient, reader: ForgeReader, readTre
         commit,
         () => reader.branchHead(repo, branch),
         () =>
-          client
-            .in(repo)
-            .send('creating a branch', z.unknown(), 'POST', '/branches', {
-              new_branch_name: branch,
-              old_ref_name: commit,
-            }),
+          client.in(repo).send('creating a branch', z.unknown(), 'POST', '/branches', {
+            new_branch_name: branch,
+            old_ref_name: commit,
+          }),
       ),
 
     createPullRequest: (repo, { branch, base, title, body }) =>

@@ -69,7 +69,9 @@ test('doctor passes a healthy cluster without changing a host', async () => {
   const mutations = () => ['cp-1', 'w-1'].map((name) => site.world.hosts.host(name).mutations.length)
   const before = mutations()
   expect((await doctor()).split('\n').map((line) => line.split(':')[0])).toEqual([
-    ...['proxmox capacity', 'nodes', 'services', 'ports', 'certificates', 'GitOps', 'SOPS'].map((name) => `fine ${name}`),
+    ...['proxmox capacity', 'nodes', 'services', 'ports', 'certificates', 'GitOps', 'SOPS'].map(
+      (name) => `fine ${name}`,
+    ),
     // Its spec takes none.
     'warning backups',
   ])

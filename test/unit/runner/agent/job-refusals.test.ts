@@ -50,7 +50,8 @@ function config(allow: object = {}, more: object = {}): RunnerConfig {
 
 describe('a job', () => {
   const plan = planWithFacts(parseClusterSpec(home(), FILE, { repository: GIT }).spec!, noFacts('home')).plan!
-  function accept({ request = {}, files = { [FILE]: home() } as Record<string, string>, allow = {} } = {}) {
+  const committed: Record<string, string> = { [FILE]: home() }
+  function accept({ request = {}, files = committed, allow = {} } = {}) {
     const stored = new Map<string, string>()
     const context = {
       identity: { repositories: [{ repository: '77', fullName: 'jane/homelab', ...GIT }] },
