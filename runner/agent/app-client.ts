@@ -85,6 +85,9 @@ export async function appClient(
     if (answer.status >= 400) {
       const failure = ErrorResponse.safeParse(tryJson(answer.text))
       if (failure.data?.problem.code === 'wire.malformed') throw incompatible(failure.data.problem.what, 'app')
+      // While its database restarts, the app is as good as unreachable, and a step must outlast that.
+      if (failure.data?.problem.code === 'store.unavailable')
+        throw new Problem({ ...clean(failure.data.problem), retry: 'now' })
       if (failure.success) throw new Problem(clean(failure.data.problem))
       throw unreachable(path, `HTTP ${answer.status}`)
     }

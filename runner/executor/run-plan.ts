@@ -19,7 +19,13 @@ const MAX_ATTEMPTS = 4
  * outage.
  */
 const MAX_UNREACHABLE_ATTEMPTS = 20
-const UNREACHABLE_CODES: ReadonlySet<string> = new Set(['ssh.unreachable', 'kube.unreachable', 'host.server-silent'])
+const UNREACHABLE_CODES: ReadonlySet<string> = new Set([
+  'ssh.unreachable',
+  'kube.unreachable',
+  'host.server-silent',
+  'runner.app-unreachable',
+  'store.unavailable',
+])
 /** Delays between attempts. A hypervisor's storage locks clear within about ten seconds. */
 const BACKOFF_MS = [1_000, 5_000, 15_000] as const
 /** How many steps may use a resource at once, by the prefix before its colon. Other resources have no limit. */

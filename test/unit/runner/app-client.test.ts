@@ -64,6 +64,18 @@ test('accepts a response only if the app signed it for this request', async () =
     await expect(ask((answer) => ours.sign(signedResponseText({ ...answer, ...other })))).rejects.toMatchObject(refused)
 })
 
+test.each([
+  ['store.unavailable', 'now'],
+  ['forge.refused', 'later'],
+])('when the app reports %s, a step is retried %s', async (code, retry) => {
+  const identity = { app: 'http://localhost', runner: 'r1', appKey: ours.publicKey }
+  const client = await appClient(identity, await newSigningKey(), systemClock, async () =>
+    Response.json({ problem: { code, what: 'failed', retry: 'later' } }, { status: 503 }),
+  )
+  const request = { job: 'j', fence: 1, cluster: 'home', title: 'home', publicKey: 'ssh-ed25519 AAAA' }
+  await expect(client.registerDeployKey(request)).rejects.toMatchObject({ code, retry })
+})
+
 test.each(['http://app.invalid', 'http://192.0.2.1:8080', 'http://127.0.0.1.invalid', 'ftp://localhost'])(
   'neither a request nor a token is sent to %s',
   async (app) => {
