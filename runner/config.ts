@@ -60,7 +60,24 @@ const TailnetConnection = z.strictObject({
 })
 export type TailnetConnection = z.infer<typeof TailnetConnection>
 
-type Connection = ProxmoxConnection | TailnetConnection
+const KubeconfigConnection = z.strictObject({
+  kind: z.literal('kubeconfig').describe('An imported cluster, whose machines Slipway does not manage'),
+  file: z.string().min(1).describe('The kubeconfig, such as `~/.kube/config`. Only its owner may be able to write it'),
+  context: z.string().min(1).optional().describe("The context to use; defaults to the file's `current-context`"),
+  cluster: z
+    .string()
+    .min(1)
+    .optional()
+    .describe("Name of the only cluster whose spec may use this connection; defaults to the connection's name"),
+  repository: z
+    .string()
+    .min(1)
+    .optional()
+    .describe('The only repository that may use this connection, as `owner/name`. Required if the runner has several'),
+})
+export type KubeconfigConnection = z.infer<typeof KubeconfigConnection>
+
+type Connection = ProxmoxConnection | TailnetConnection | KubeconfigConnection
 
 const Ssh = z.strictObject({
   agent: z
@@ -185,7 +202,7 @@ export const RunnerConfigDocument = z.strictObject({
   repositories: z.array(z.string()).default([]).describe('Repositories that this runner serves, as `owner/name`'),
   clusters: z.array(z.string()).default([]).describe('Names of the clusters that this runner may manage, or `*`'),
   connections: z
-    .record(z.string(), z.discriminatedUnion('kind', [ProxmoxConnection, TailnetConnection]))
+    .record(z.string(), z.discriminatedUnion('kind', [ProxmoxConnection, TailnetConnection, KubeconfigConnection]))
     .default({})
     .describe('Endpoints and credentials, by the name that a spec uses in `connection`'),
   sudo: z
@@ -324,6 +341,8 @@ function withPaths(connection: Connection, path: (value: string) => string): Con
     }
     case 'tailnet':
       return { ...connection, authKeyFile: path(connection.authKeyFile) }
+    case 'kubeconfig':
+      return { ...connection, file: path(connection.file) }
     default:
       return connection satisfies never
   }

@@ -13,6 +13,10 @@ export interface ServerTrust {
   readonly ca?: string
   /** SHA-256 fingerprint of the leaf certificate, `AA:BB:…`. If set, host names and CAs are not checked. */
   readonly fingerprint?: string
+  /** `ca` may be an intermediate CA, without its root. */
+  readonly partialChain?: boolean
+  /** The name that the server's certificate must have, if it is not the host that is dialed. */
+  readonly serverName?: string
   readonly clientCertificate?: { readonly cert: string; readonly key: string }
 }
 
@@ -28,7 +32,12 @@ export function httpsAgent(dial: Dial, trust: ServerTrust, responseTimeoutMs: nu
   // CAs and keys are parsed once, on the first connection.
   let cached: SecureContext | undefined
   const context = (): SecureContext =>
-    (cached ??= createSecureContext({ minVersion: 'TLSv1.2', ca: trust.ca, ...trust.clientCertificate }))
+    (cached ??= createSecureContext({
+      minVersion: 'TLSv1.2',
+      ca: trust.ca,
+      allowPartialTrustChain: trust.partialChain === true,
+      ...trust.clientCertificate,
+    }))
   return new Agent({
     connections: CONNECTIONS,
     headersTimeout: responseTimeoutMs,
@@ -53,11 +62,12 @@ async function open(
   const socket = await dial(host, Number(options.port) || (secure ? 443 : 80), { timeoutMs: CONNECT_TIMEOUT_MS })
   // Plain HTTP is used only for mirrors and buckets, which are dialed with a TCP socket.
   if (!secure) return socket as Socket
+  const { serverName = host } = trust
   return new Promise((resolve, reject) => {
     const tls = connectTls({
       socket,
-      host,
-      ...(isIP(host) === 0 ? { servername: host } : {}),
+      host: serverName,
+      ...(isIP(serverName) === 0 ? { servername: serverName } : {}),
       secureContext: context(),
       rejectUnauthorized: trust.fingerprint === undefined,
       ALPNProtocols: ['http/1.1'],

@@ -13,6 +13,8 @@ export interface ObjectRef {
 /** The parts of the Kubernetes API that Slipway uses. Every change carries Slipway's field manager. */
 export interface KubeApi {
   version(): Promise<string>
+  /** Whether the cluster has this kind. Needs no RBAC rule. */
+  serves(apiVersion: string, kind: string): Promise<boolean>
   /** Returns `undefined` if the object does not exist. */
   get(ref: ObjectRef): Promise<KubeObject | undefined>
   list(

@@ -8,7 +8,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Dial } from './https-agent.ts'
 import { FIELD_MANAGER, type KubeApi, type ObjectRef } from './kube-api.ts'
 import { JsonObjectApi } from './kube-objects.ts'
-import { hasStatus, KubeApiError, kubeTransport } from './kube-transport.ts'
+import { hasStatus, type KubeAccess, KubeApiError, kubeTransport } from './kube-transport.ts'
 import { readKubeconfig } from './kubeconfig.ts'
 import { pending, waitFor } from './wait-for.ts'
 
@@ -26,6 +26,8 @@ const MISSING_KIND_TIMEOUT_MS = 120_000
 const MISSING_KIND_POLL_MS = 3_000
 /** Server-side applies in flight at once. */
 const PARALLEL_APPLIES = 4
+/** These are about the connection, not about the object that was being applied. */
+const ACCESS_CODES: ReadonlySet<string> = new Set(['kube.forbidden', 'kube.other-cluster'])
 
 /**
  * A Kubernetes client that uses a kubeconfig's client certificate and trusts only its CA. The library takes about half
@@ -33,9 +35,14 @@ const PARALLEL_APPLIES = 4
  * @param dial - Opens connections, through a proxy if one is configured.
  */
 export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeApi {
-  const config = readKubeconfig(kubeconfig)
-  const transport = kubeTransport(config, dial, clock)
-  const client = new JsonObjectApi(config.server, transport)
+  const { server, ca, clientCertificate } = readKubeconfig(kubeconfig)
+  return kubeClientFor({ server, trust: { ca }, credentials: async () => ({ clientCertificate }) }, dial, clock)
+}
+
+/** A Kubernetes client for any server and credentials. */
+export function kubeClientFor(access: KubeAccess, dial: Dial, clock: Clock): KubeApi {
+  const transport = kubeTransport(access, dial, clock)
+  const client = new JsonObjectApi(access.server, transport)
 
   async function applyOne(object: KubeObject, namespace: string | undefined, signal?: AbortSignal): Promise<void> {
     const ref = { ...(namespace === undefined ? {} : { namespace }), ...refOf(object) }
@@ -49,7 +56,7 @@ export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeAp
           signal,
         })
       } catch (error) {
-        if (!(error instanceof Problem)) throw error
+        if (!(error instanceof Problem) || ACCESS_CODES.has(error.code)) throw error
         if (!isTransient(error)) throw applyProblem(object, error)
         return pending(error.what, applyProblem(object, error))
       }
@@ -72,6 +79,7 @@ export function kubeClient(kubeconfig: string, dial: Dial, clock: Clock): KubeAp
       const info = await client.requestJson({ method: HttpMethod.GET, path: '/version' })
       return 'gitVersion' in info && typeof info.gitVersion === 'string' ? info.gitVersion : ''
     },
+    serves: (apiVersion, kind) => client.serves(apiVersion, kind),
     async get(ref) {
       try {
         return await client.read<ApiObject>(headerOf(ref))

@@ -44,6 +44,16 @@ export class JsonObjectApi extends KubernetesObjectApi {
     return this.requestPromise<T>(context)
   }
 
+  async serves(apiVersion: string, kind: string): Promise<boolean> {
+    try {
+      await this.resource(apiVersion, kind)
+      return true
+    } catch (error) {
+      if (error instanceof Problem && error.code === 'kube.no-kind') return false
+      throw error
+    }
+  }
+
   clearDiscoveryCache(): void {
     this.apiVersionResourceCache = {}
   }

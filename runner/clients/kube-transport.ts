@@ -1,12 +1,11 @@
 import type { RequestContext } from '@kubernetes/client-node'
 import { ResponseContext, SelfDecodingBody } from '@kubernetes/client-node/dist/gen/http/http.js'
-import { request } from 'undici'
+import { type Agent, request } from 'undici'
 import { parseBody } from '../../src/core/json.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import { redact, redactStart } from '../../src/secrets/redact.ts'
-import { httpsAgent, type Dial } from './https-agent.ts'
-import type { Kubeconfig } from './kubeconfig.ts'
+import { httpsAgent, type Dial, type ServerTrust } from './https-agent.ts'
 
 /** The API server itself times a request out after 60 s. */
 const RESPONSE_TIMEOUT_MS = 65_000
@@ -40,6 +39,21 @@ export function hasStatus(error: unknown, status: number): boolean {
   return error instanceof KubeApiError && error.status === status
 }
 
+export interface KubeCredentials {
+  readonly clientCertificate?: NonNullable<ServerTrust['clientCertificate']>
+  readonly token?: string
+}
+
+/** An API server, how to verify it, and how to authenticate to it. */
+export interface KubeAccess {
+  readonly server: string
+  readonly trust: Omit<ServerTrust, 'clientCertificate'>
+  /** Called for every request, because a token can expire during a run. */
+  credentials(signal: AbortSignal): Promise<KubeCredentials>
+  /** Replaces a failure with a more specific problem. A request that it explains is not repeated. */
+  explain?(failure: Problem): Problem | undefined
+}
+
 export interface KubeTransport {
   /** @throws KubeApiError for a status of 300 or more, or no response. */
   send(context: RequestContext): Promise<ResponseContext>
@@ -52,18 +66,30 @@ export interface KubeTransport {
  * The HTTP layer under `@kubernetes/client-node`. Unlike the library's default, it connects through `dial`, bounds
  * the response's time and size, follows no redirect, and redacts error messages.
  */
-export function kubeTransport({ server, ca, clientCertificate }: Kubeconfig, dial: Dial, clock: Clock): KubeTransport {
-  const agent = httpsAgent(dial, { ca, clientCertificate }, RESPONSE_TIMEOUT_MS)
+export function kubeTransport(access: KubeAccess, dial: Dial, clock: Clock): KubeTransport {
+  const { server, trust } = access
   const lifetime = new AbortController()
+  /** By client certificate, which an exec plugin can renew. */
+  const agents = new Map<string | undefined, Agent>()
+
+  function agentFor({ clientCertificate }: KubeCredentials): Agent {
+    const agent =
+      agents.get(clientCertificate?.cert) ??
+      httpsAgent(dial, { ...trust, ...(clientCertificate && { clientCertificate }) }, RESPONSE_TIMEOUT_MS)
+    agents.set(clientCertificate?.cert, agent)
+    return agent
+  }
 
   async function sendOnce(context: RequestContext, signal: AbortSignal): Promise<{ status: number; body: Buffer }> {
     try {
       const body: unknown = context.getBody()
+      const credentials = await access.credentials(signal)
+      const { token } = credentials
       const response = await request(context.getUrl(), {
         method: context.getHttpMethod(),
-        headers: context.getHeaders(),
+        headers: { ...context.getHeaders(), ...(token === undefined ? {} : { authorization: `Bearer ${token}` }) },
         body: typeof body === 'string' ? body : null,
-        dispatcher: agent,
+        dispatcher: agentFor(credentials),
         signal,
       })
       const chunks: Buffer[] = []
@@ -75,7 +101,8 @@ export function kubeTransport({ server, ca, clientCertificate }: Kubeconfig, dia
       }
       return { status: response.statusCode, body: Buffer.concat(chunks) }
     } catch (error) {
-      if (error instanceof Problem || signal.aborted) throw error
+      if (error instanceof Problem) throw access.explain?.(error) ?? error
+      if (signal.aborted) throw error
       const reason = error instanceof Error ? error.message : String(error)
       throw new KubeApiError(0, `${describe(context)} at ${server}: ${redact(reason)}`, error)
     }
@@ -91,17 +118,17 @@ export function kubeTransport({ server, ca, clientCertificate }: Kubeconfig, dia
         if (status < 300) return new ResponseContext(status, {}, new SelfDecodingBody(Promise.resolve(body)))
         // Neither status has an effect, so any request can be repeated. For an eviction, 429 is the result.
         const delay = status === 403 || (status === 429 && !isEviction) ? RETRY_DELAYS_MS[attempt] : undefined
-        if (delay === undefined) {
-          const { message } = parseBody(body.toString('utf8'))
-          const reason = typeof message === 'string' ? message : `HTTP ${status}`
-          throw new KubeApiError(status, `${describe(context)}: ${redactStart(reason, 1_000)}`)
-        }
+        const { message } = parseBody(body.toString('utf8'))
+        const reason = typeof message === 'string' ? message : `HTTP ${status}`
+        const failure = new KubeApiError(status, `${describe(context)}: ${redactStart(reason, 1_000)}`)
+        const explained = access.explain?.(failure)
+        if (delay === undefined || explained !== undefined) throw explained ?? failure
         await clock.sleep(delay, signal)
       }
     },
     async close() {
       lifetime.abort()
-      await agent.destroy()
+      await Promise.all([...agents.values()].map((agent) => agent.destroy()))
     },
   }
 }
