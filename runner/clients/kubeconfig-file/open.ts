@@ -11,7 +11,7 @@ import { type KubeconfigContext, type KubeconfigFile, readKubeconfigFile } from 
 export interface KubeconfigCluster {
   /** Trusts only the CA with `caFingerprint`, on every connection. The caller closes it. */
   readonly kube: KubeApi
-  /** SHA-256 of the CA certificate, `AA:BB:…`, as `openssl x509 -noout -fingerprint -sha256` prints it. */
+  /** SHA-256 of the CA certificate as a spec has it: `sha256:` and 64 lowercase hexadecimal digits. */
   readonly caFingerprint: string
   readonly server: string
   readonly context: string
@@ -32,16 +32,16 @@ export async function openKubeconfig(source: KubeconfigFile, options: OpenOption
   const context = readKubeconfigFile(source)
   const { caFingerprint: expected } = options
   const candidates = context.authorities.filter(
-    ({ fingerprint256 }) => expected === undefined || digits(fingerprint256) === digits(expected),
+    (authority) => expected === undefined || fingerprintOf(authority) === expected,
   )
   for (const [index, authority] of candidates.entries()) {
     const kube = clientOf(source.file, context, authority, options)
     if (index === candidates.length - 1 || (await isIssuer(kube)))
-      return { kube, caFingerprint: authority.fingerprint256, server: context.server, context: context.name }
+      return { kube, caFingerprint: fingerprintOf(authority), server: context.server, context: context.name }
   }
   throw new Problem({
     code: 'kube.other-cluster',
-    what: `context "${context.name}" of ${source.file} is for another cluster: its CA has the fingerprint ${context.authorities[0]?.fingerprint256}, and the spec has ${expected}`,
+    what: `context "${context.name}" of ${source.file} is for another cluster: its CA has the fingerprint ${context.authorities.map(fingerprintOf).join(' or ')}, and the spec has ${expected}`,
     where: source.file,
     remedy:
       "Set the connection's `file` and `context` in runner.yaml to this cluster's. If you replaced its CA, put the new fingerprint in the spec.",
@@ -49,7 +49,8 @@ export async function openKubeconfig(source: KubeconfigFile, options: OpenOption
   })
 }
 
-const digits = (fingerprint: string): string => fingerprint.replace(/^sha256:|:/gi, '').toUpperCase()
+const fingerprintOf = ({ fingerprint256 }: X509Certificate): string =>
+  `sha256:${fingerprint256.replaceAll(':', '').toLowerCase()}`
 
 /** Finds out which CA of a bundle issued the server's certificate. Closes the client unless it is that one. */
 async function isIssuer(kube: KubeApi): Promise<boolean> {
