@@ -10,6 +10,7 @@ const FAMILIES = {
   kubeadm: 'kubeadm',
   k3s: 'K3s',
   node: 'Nodes',
+  imported: 'Imported clusters',
   gitops: 'Network and GitOps',
   volumes: 'Volumes',
   backup: 'Backups',

@@ -4,6 +4,7 @@ import { DEFAULT_KEY_TYPE, keyTypeOf, type KeyType } from '../../src/core/rotati
 import { type AgeKeyPair, ageRecipient, newAgeKey } from '../../src/secrets/age.ts'
 import { sameSshKey, type SshKeyPair } from '../../src/secrets/ssh-key.ts'
 import type { Clock } from '../../src/ports/clock.ts'
+import { IMPORT_RECORD, readImportRecord } from './import-record.ts'
 import type { Keystore } from './keystore.ts'
 import { readStateDocument } from './state-document.ts'
 import type { LanKeys } from './keys.ts'
@@ -153,6 +154,11 @@ export function fileLanKeys(
     kubeconfig: () => keys.read(`${directory}/kubeconfig`),
     recordKubeconfig: (text) => write('kubeconfig', text),
     forgetKubeconfig: () => keys.remove(`${directory}/kubeconfig`),
+    importRecord: () => readImportRecord(keys, directory),
+    recordImport(record) {
+      if (record === undefined) keys.remove(`${directory}/${IMPORT_RECORD}`)
+      else write(IMPORT_RECORD, `${JSON.stringify(record)}\n`)
+    },
     bootstrapToken() {
       const [token, madeAt] = (line('bootstrap-token') ?? '').split(' ')
       return token !== undefined && token !== '' && clock.now() - Number(madeAt) < TOKEN_REUSE_MS ? token : undefined

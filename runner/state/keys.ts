@@ -1,5 +1,6 @@
 import type { AgeKeyPair } from '../../src/secrets/age.ts'
 import type { SshKeyPair } from '../../src/secrets/ssh-key.ts'
+import type { ImportRecord } from './import-record.ts'
 
 /** A cluster's key material. It is generated on the LAN and stored only by the runner. */
 export interface LanKeys {
@@ -63,6 +64,9 @@ export interface LanKeys {
   recordKubeconfig(text: string): void
   /** Called when the cluster is destroyed, so that a later cluster of the same name counts as new. */
   forgetKubeconfig(): void
+  /** Present from the first apply of an imported cluster, which has no stored kubeconfig. */
+  importRecord(): ImportRecord | undefined
+  recordImport(record: ImportRecord | undefined): void
   /**
    * The token and certificate key that an interrupted init or join must reuse. Generated once per cluster and renewed
    * when expired.

@@ -19,6 +19,7 @@ import { updatePackages } from '../host/update-packages.ts'
 import { awaitCluster } from '../cluster/await-cluster.ts'
 import { drainNode } from '../cluster/drain-node.ts'
 import { labelNode } from '../cluster/label-node.ts'
+import { forgetImport, recordImport } from '../cluster/record-import.ts'
 import { removeNode } from '../cluster/remove-node.ts'
 import { uncordonNode } from '../cluster/uncordon-node.ts'
 import { providerActions } from '../providers/index.ts'
@@ -40,6 +41,8 @@ export const actions: Actions<Lan> = {
   'label-node': labelNode,
   'await-mig': awaitMig,
   'await-cluster': awaitCluster,
+  'record-import': recordImport,
+  'forget-import': forgetImport,
   'set-volume-retention': setVolumeRetention,
   'snapshot-etcd': snapshotEtcd,
   'renew-certificates': renewCertificates,

@@ -3,6 +3,7 @@ import type { StepDefinition, StepRole } from './steps/definition.ts'
 import { destroySteps } from './steps/destroy.ts'
 import { gitopsSteps } from './steps/gitops.ts'
 import { hostSteps } from './steps/host.ts'
+import { importedSteps } from './steps/imported.ts'
 import { k3sSteps } from './steps/k3s.ts'
 import { kubeadmSteps } from './steps/kubeadm.ts'
 import { nodeSteps } from './steps/node.ts'
@@ -15,6 +16,7 @@ const STEPS = {
   ...kubeadmSteps,
   ...k3sSteps,
   ...nodeSteps,
+  ...importedSteps,
   ...gitopsSteps,
   ...volumeSteps,
   ...backupSteps,

@@ -214,6 +214,9 @@ export function factsAfter(step: Step, facts: Facts): Facts {
           : {}),
         components: { ...kubernetes.components, [step.component.name]: step.componentDigest },
       }))
+    case 'record-import':
+    case 'forget-import':
+      return facts
     case 'set-volume-retention':
       return withKubernetes(facts, (kubernetes) => {
         const { retention: _, ...volumes } = {

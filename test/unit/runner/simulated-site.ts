@@ -342,6 +342,8 @@ async function memoryKeys(site: Awaited<ReturnType<typeof newSshKey>>): Promise<
     hostKeyFile: (machine) => machine,
     kubeconfig: () => kubeconfig,
     recordKubeconfig: (text) => void (kubeconfig = text),
+    importRecord: () => undefined,
+    recordImport: () => undefined,
     forgetKubeconfig: () => void (kubeconfig = undefined),
     bootstrapToken: () => token,
     recordBootstrapToken: (made) => void (token = made),
