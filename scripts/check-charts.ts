@@ -8,6 +8,7 @@ import { blueprint } from '../src/blueprint/blueprint.ts'
 import { parseClusterSpec } from '../src/blueprint/spec.ts'
 import type { ChartSource, Component } from '../src/core/model/component.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
+import { builtSpec } from '../src/core/spec/built-spec.ts'
 
 // Renders real Helm charts with Slipway's values. CONTRIBUTING.md describes it.
 // Usage: node scripts/check-charts.ts DIRECTORY [CLUSTER_FILE...]
@@ -56,7 +57,13 @@ function fleetBundleBytes({ path }: LocalChart): number {
 }
 
 function check(spec: ClusterSpec, component: Component, source: ChartSource, chart: LocalChart) {
-  const cluster = ['--namespace', component.namespace, '--kube-version', spec.kubernetes.version, '--include-crds']
+  const cluster = [
+    '--namespace',
+    component.namespace,
+    '--kube-version',
+    builtSpec(spec).kubernetes.version,
+    '--include-crds',
+  ]
   const { status, stdout, stderr, error } = spawnSync(
     'helm',
     ['template', component.name, chart.path, ...cluster, '--values', '-'],

@@ -1,7 +1,8 @@
 import type { Machine } from '../../lab/machine.ts'
 import type { Site } from '../../lab/site.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 /** The spec of a cluster on existing hosts. The first host is the control plane. */
 export function benchSpec(name: string, hosts: readonly Machine[], site: Site): string {
@@ -24,10 +25,10 @@ ${machines.join('')}  gitops: { engine: flux }
 }
 
 /** @throws Error listing every problem in the spec. */
-export function readBenchSpec(name: string, text: string): ClusterSpec {
+export function readBenchSpec(name: string, text: string): BuiltSpec {
   const { spec, problems } = parseClusterSpec(text, `clusters/${name}/cluster.yaml`, {
     repository: { sshUrl: 'ssh://git@git.example/jane/homelab.git', branch: 'main', knownHosts: [] },
   })
   if (spec === undefined) throw new Error(problems.map(({ what, line }) => `${line}: ${what}`).join('\n'))
-  return spec
+  return builtSpec(spec)
 }

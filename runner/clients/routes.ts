@@ -1,5 +1,5 @@
 import { isIPv4 } from 'node:net'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { Endpoint } from '../../src/core/spec/cluster-spec.ts'
 import type { RunnerConfig } from '../config.ts'
 import { createDialer } from './dial.ts'
 import type { Dial } from './https-agent.ts'
@@ -19,7 +19,7 @@ export interface Routes {
 /** @throws Problem if the jump host is unusable or does not forward to the cluster's API. */
 export async function openRoutes(
   { proxy, ssh }: Pick<RunnerConfig, 'proxy' | 'ssh'>,
-  { host, port }: Pick<ClusterSpec['endpoint'], 'host' | 'port'>,
+  { host, port }: Pick<Endpoint, 'host' | 'port'>,
   identity: Pick<SshIdentity, 'site' | 'agent'>,
 ): Promise<Routes> {
   const direct = createDialer(proxy)

@@ -131,7 +131,7 @@ async function readiness(
 
 /** A node is Ready once Calico has written its CNI configuration, even if calico-node then fails to set up routes. */
 async function pendingCalicoNodes({ nodes }: Step<'await-cluster'>, lan: Lan): Promise<readonly string[]> {
-  if (lan.spec.network.cni.kind !== 'calico') return []
+  if (lan.spec.network?.cni.kind !== 'calico') return []
   const kube = await lan.kube()
   const pods = await kube.list('v1', 'Pod', { namespace: 'calico-system', labelSelector: 'k8s-app=calico-node' })
   const ready = pods

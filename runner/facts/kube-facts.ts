@@ -16,6 +16,7 @@ import { engineStatus } from '../cluster/gitops/engine-status.ts'
 import { localVolumes, volumeFacts } from '../../src/core/volumes/facts.ts'
 import { readVolumeState } from '../cluster/volumes/state.ts'
 import { FLANNEL, immutableSettings } from './immutable-settings.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 /** Values that a kubelet reports are truncated, so that one bad node cannot invalidate the whole facts document. */
 const MAX_VERSION = 60
@@ -62,7 +63,7 @@ export async function kubeFacts(
         }),
       ),
       made: { ...(await immutableSettings(kube, nodes)), ...endpointOf(lan) },
-      ...(await cniVersion(kube, lan.spec.network.cni.kind)),
+      ...(await cniVersion(kube, builtSpec(lan.spec).network.cni.kind)),
       ...(await managedGates(kube, record.get(GATES_RECORD))),
       ...(await managedOidc(kube, record.get(OIDC_RECORD))),
       ...(volumes && { volumes }),

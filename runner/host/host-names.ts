@@ -3,6 +3,7 @@ import { type Facts, type HostAddress, type HostFacts, isOfCluster } from '../..
 import { getOwn } from '../../src/core/planner/context.ts'
 import { providerOf } from '../../src/core/providers/index.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 type Addresses = NonNullable<Facts['hostAddresses']>
 
@@ -42,7 +43,7 @@ interface Pin {
 }
 
 function pinOf(spec: ClusterSpec, machine: Machine, before: Facts | undefined): Pin | undefined {
-  const key = providerOf(machine).spec.identity(spec, machine).fingerprint
+  const key = providerOf(machine).spec.identity(builtSpec(spec), machine).fingerprint
   if (key === undefined || before === undefined) return undefined
   const host = getOwn(before.machines, machine.name)?.host
   const earlier = getOwn(before.hostAddresses ?? {}, machine.name)

@@ -8,7 +8,7 @@ import type { Lan } from '../lan/lan.ts'
  * @throws Problem `host.address-in-use`
  */
 export async function assertVipFree({ spec: { endpoint }, remote }: Lan): Promise<void> {
-  if (endpoint.keptBy !== 'kube-vip' || !(await remote.isAddressInUse(endpoint.host, endpoint.port))) return
+  if (endpoint?.keptBy !== 'kube-vip' || !(await remote.isAddressInUse(endpoint.host, endpoint.port))) return
   throw new Problem({
     code: 'host.address-in-use',
     what: `another device already uses ${endpoint.host}, the virtual IP of the Kubernetes API`,
@@ -20,5 +20,5 @@ export async function assertVipFree({ spec: { endpoint }, remote }: Lan): Promis
 
 /** The address that kube-vip may have added to a host, or an empty string. */
 export function virtualIp({ endpoint }: ClusterSpec): string {
-  return endpoint.keptBy === 'kube-vip' ? endpoint.host : ''
+  return endpoint?.keptBy === 'kube-vip' ? endpoint.host : ''
 }

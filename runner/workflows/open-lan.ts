@@ -26,6 +26,7 @@ import { type NameResolution, resolveHostNames } from '../host/host-names.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import { distributionOf } from '../distributions/index.ts'
 import { providersByKind } from '../providers/index.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 /** The cluster to open the LAN for. */
 export interface LanInput {
@@ -58,7 +59,7 @@ export async function openLan(
   const lanKeys = fileLanKeys(keys, repository, spec.name, clock, spec.gitops.keyType)
   const agent = agentSocket(config)
   const identity = { ...lanKeys, ...(agent === undefined ? {} : { agent }) }
-  const routes = await openRoutes(config, spec.endpoint, identity)
+  const routes = await openRoutes(config, builtSpec(spec).endpoint, identity)
   const remote = sshRemote(routes.ssh, identity, sudoWith(config.sudo))
   const providerClients = new Map<string, Closable<unknown>>()
   let cluster: { readonly kubeconfig: string; readonly api: KubeApi } | undefined

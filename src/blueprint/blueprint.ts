@@ -33,7 +33,7 @@ function build(spec: ClusterSpec): Blueprint {
   const components = componentsOf(spec)
   let bundle: Bundle | undefined
   return {
-    ...machinesOf(spec),
+    ...(spec.imported === undefined ? machinesOf(spec) : { recipes: {}, earlierRecipes: () => [], kubeadm: {} }),
     components,
     earlierComponents: earlierComponentsOf(spec),
     advisories: advisoriesOf(spec, components),

@@ -1,8 +1,8 @@
 import { digest } from '../core/canonical.ts'
 import type { Facts } from '../core/model/facts.ts'
 import { planCluster } from '../core/planner/plan-cluster.ts'
-import { runningVersions, withRunningVersions } from '../core/catalog/running-versions.ts'
-import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
+import { runningVersions, withRunningEngine, withRunningVersions } from '../core/catalog/running-versions.ts'
+import type { BuiltSpec, ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { blueprint } from './blueprint.ts'
 import { withHostAddresses } from '../core/hosts/names.ts'
 
@@ -10,7 +10,10 @@ import { withHostAddresses } from '../core/hosts/names.ts'
  * Resolves a spec's bare and omitted versions, and its host names, against the facts. The app, the runner and the CLI all call this before
  * they build a blueprint. Returns the same object if nothing changes.
  */
+export function resolveVersions(parsed: BuiltSpec, facts: Facts): BuiltSpec
+export function resolveVersions(parsed: ClusterSpec, facts: Facts): ClusterSpec
 export function resolveVersions(parsed: ClusterSpec, facts: Facts): ClusterSpec {
+  if (parsed.imported !== undefined) return withRunningEngine(parsed, runningVersions(facts))
   const spec = withHostAddresses(parsed, facts)
   const running = runningVersions(facts)
   const { kind, version } = spec.network.cni
@@ -20,7 +23,7 @@ export function resolveVersions(parsed: ClusterSpec, facts: Facts): ClusterSpec 
   return withRunningVersions(spec, { ...running, [kind]: version })
 }
 
-function isCniApplied(spec: ClusterSpec, facts: Facts): boolean {
+function isCniApplied(spec: BuiltSpec, facts: Facts): boolean {
   const component = blueprint(spec).components.find(({ name }) => name === spec.network.cni.kind)
   return component !== undefined && facts.kubernetes?.components[component.name] === digest(component)
 }

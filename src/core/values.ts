@@ -101,7 +101,7 @@ export function valuesChanges(before: ClusterSpec | undefined, now: ClusterSpec)
 
 function allValues({ network, gitops, components, charts = {} }: ClusterSpec): ReadonlyMap<string, Values> {
   const owners: readonly (readonly [string, object | undefined])[] = [
-    ['network.cni', network.cni],
+    ['network.cni', network?.cni],
     ['gitops', gitops],
     ...Object.entries<object | undefined>({ ...components }).map(([name, one]) => [`components.${name}`, one] as const),
     ...Object.entries(charts).map(([name, one]) => [`charts.${name}`, one] as const),

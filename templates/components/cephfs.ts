@@ -77,7 +77,12 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     values: {
       csiConfig: [{ clusterID: fsid, monitors: monitors.map((address) => `${address}:${monitorPort}`) }],
       // The chart's anti-affinity allows one replica per node.
-      provisioner: { replicaCount: Math.min(settings.replicas ?? 2, schedulableMachines(spec).length) },
+      provisioner: {
+        replicaCount:
+          spec.imported === undefined
+            ? Math.min(settings.replicas ?? 2, schedulableMachines(spec).length)
+            : (settings.replicas ?? 1),
+      },
       nodeplugin: {
         // Tainted nodes also run pods with volumes.
         tolerations: [{ operator: 'Exists' }],

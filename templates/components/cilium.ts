@@ -1,7 +1,7 @@
 import { environmentOf } from '../../src/core/distributions/index.ts'
 import type { EarlierComponent } from '../../src/core/model/blueprint.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
-import type { ClusterSpec, Cilium } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Cilium } from '../../src/core/spec/cluster-spec.ts'
 import { assignablePool } from '../../src/core/spec/exposure.ts'
 import { withValues } from '../../src/core/values.ts'
 import { engineObjects } from './engine-component.ts'
@@ -11,7 +11,7 @@ import { gatewayApiVersion } from './gateway-api.ts'
  * Cilium, which also replaces kube-proxy. The values point at the API server directly, because without kube-proxy the
  * `kubernetes` Service does not work until Cilium runs.
  */
-export function cilium(spec: ClusterSpec, cni: Cilium): Component {
+export function cilium(spec: BuiltSpec, cni: Cilium): Component {
   return {
     name: 'cilium',
     namespace: 'kube-system',
@@ -29,7 +29,7 @@ export function cilium(spec: ClusterSpec, cni: Cilium): Component {
   }
 }
 
-function values(spec: ClusterSpec, cni: Cilium): Readonly<Record<string, unknown>> {
+function values(spec: BuiltSpec, cni: Cilium): Readonly<Record<string, unknown>> {
   const l2 = cni.loadBalancer !== undefined
   const servesGrpc = spec.gitops.argocd?.domain !== undefined
   const environment = environmentOf(spec)
@@ -88,7 +88,7 @@ function values(spec: ClusterSpec, cni: Cilium): Readonly<Record<string, unknown
 const GRPC_ROUTING = { enableAlpn: true, enableAppProtocol: true }
 
 /** Cilium as it was rendered before it took the Tailscale operator into account. */
-export function earlierCilium(spec: ClusterSpec): readonly EarlierComponent[] {
+export function earlierCilium(spec: BuiltSpec): readonly EarlierComponent[] {
   const { cni } = spec.network
   const { 'tailscale-operator': operator, ...components } = spec.components
   if (cni.kind !== 'cilium' || operator === undefined) return []
@@ -98,7 +98,7 @@ export function earlierCilium(spec: ClusterSpec): readonly EarlierComponent[] {
 }
 
 /** The chart's own ServiceMonitor is unusable, because Cilium is installed before the Prometheus CRDs. */
-export function hubbleMonitor({ network: { cni }, components }: ClusterSpec): readonly Component[] {
+export function hubbleMonitor({ network: { cni }, components }: BuiltSpec): readonly Component[] {
   if (cni.kind !== 'cilium' || cni.hubble.metrics === undefined || components.monitoring === undefined) return []
   const metadata = { name: 'hubble-metrics', namespace: 'kube-system' }
   const node = { action: 'replace', sourceLabels: ['__meta_kubernetes_pod_node_name'], targetLabel: 'node' }
@@ -120,7 +120,7 @@ const CERTIFICATE_DAYS = 3_650
 /**
  * The address pool and L2 announcement policy. Cilium's operator creates their CRDs, so the engine applies them later.
  */
-export function ciliumLoadBalancer(spec: ClusterSpec, cni: Cilium): Component | undefined {
+export function ciliumLoadBalancer(spec: BuiltSpec, cni: Cilium): Component | undefined {
   const balancer = cni.loadBalancer
   if (balancer === undefined) return undefined
   const pool: KubeObject = {

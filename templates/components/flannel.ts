@@ -1,7 +1,7 @@
 import { digest } from '../../src/core/canonical.ts'
 import { environmentOf } from '../../src/core/distributions/index.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
-import type { ClusterSpec, Flannel } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Flannel } from '../../src/core/spec/cluster-spec.ts'
 
 /** The CNI plugin version for Flannel 0.28. */
 const CNI_PLUGIN_VERSION = 'v1.9.1-flannel2'
@@ -9,7 +9,7 @@ const NAMESPACE = 'kube-flannel'
 const LABELS = { app: 'flannel', 'k8s-app': 'flannel', tier: 'node' }
 
 /** Flannel as a DaemonSet, on the same pod network that kubeadm was configured with. */
-export function flannel(spec: ClusterSpec, cni: Flannel): Component {
+export function flannel(spec: BuiltSpec, cni: Flannel): Component {
   return {
     name: 'flannel',
     namespace: NAMESPACE,
@@ -21,7 +21,7 @@ export function flannel(spec: ClusterSpec, cni: Flannel): Component {
   }
 }
 
-function objects(spec: ClusterSpec, cni: Flannel): readonly KubeObject[] {
+function objects(spec: BuiltSpec, cni: Flannel): readonly KubeObject[] {
   const backend = { vxlan: { Type: 'vxlan' }, 'host-gw': { Type: 'host-gw' }, wireguard: { Type: 'wireguard' } }[
     cni.backend
   ]

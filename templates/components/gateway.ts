@@ -31,8 +31,8 @@ export const gateway = defineComponent('gateway', {
   render: (spec, settings) => [renderComponent(spec, settings)],
 })
 
-function hasGatewayController({ network: { cni } }: ClusterSpec): boolean {
-  return cni.kind === 'cilium' && cni.gatewayApi
+function hasGatewayController({ network }: ClusterSpec): boolean {
+  return network?.cni.kind === 'cilium' && network.cni.gatewayApi
 }
 
 function validate(context: ValidationContext, { hosts }: Settings): readonly FileProblem[] {

@@ -48,6 +48,7 @@ import { storageClasses } from './storage-classes.ts'
 import { tailscaleOperator } from './tailscale-operator.ts'
 import { traefik } from './traefik.ts'
 import { valkey } from './valkey.ts'
+import { checkImported, importedAdvisories } from './framework/imported.ts'
 
 /** Every key of `spec.components`, in install order: a component comes after the ones that it waits for. */
 const DEFINITIONS: readonly ComponentDefinition[] = [
@@ -89,7 +90,8 @@ export const componentSettings = z
 export const componentRegistry: ComponentRegistry = {
   schema: componentSettings,
   check(draft) {
-    const problems = validateComponents(DEFINITIONS, draft)
+    const unavailable = checkImported(draft)
+    const problems = unavailable.length > 0 ? unavailable : validateComponents(DEFINITIONS, draft)
     return problems.length > 0 ? problems : checkRendered(draft, builtInComponents)
   },
 }
@@ -108,8 +110,7 @@ export function componentsOf(spec: ClusterSpec): readonly Component[] {
 
 function builtInComponents(spec: ClusterSpec): readonly Component[] {
   return [
-    ...withCniValues(spec, renderNetwork(spec)),
-    ...nodeLocalDns(spec),
+    ...(spec.imported === undefined ? [...withCniValues(spec, renderNetwork(spec)), ...nodeLocalDns(spec)] : []),
     ...admins(spec),
     // Flux has built-in SOPS decryption.
     ...(spec.gitops.secrets.sops && spec.gitops.engine !== 'flux' ? [sopsOperator()] : []),
@@ -118,7 +119,7 @@ function builtInComponents(spec: ClusterSpec): readonly Component[] {
 }
 
 export function earlierComponentsOf(spec: ClusterSpec): readonly EarlierComponent[] {
-  return earlierCilium(spec)
+  return spec.imported === undefined ? earlierCilium(spec) : []
 }
 
 export function advisoriesOf(spec: ClusterSpec, components: readonly Component[]): readonly Advisory[] {
@@ -130,6 +131,7 @@ export function advisoriesOf(spec: ClusterSpec, components: readonly Component[]
     ...(spec.incompatible ?? []),
     ...versionAdvisories(spec),
     ...own,
+    ...importedAdvisories(spec, DEFINITIONS),
     ...veleroAdvisories(spec),
     ...dnsAdvisories(spec, hostNamesOf(spec)),
   ]
@@ -160,10 +162,13 @@ function renderDefinitions(spec: ClusterSpec): readonly Component[] {
     components.push(...(definition.render?.(spec, settings) ?? []))
     last.push(...(definition.renderLast?.(spec, settings) ?? []))
   }
-  return withNamespaces([...components, ...last, ...velero(spec), ...hubbleMonitor(spec), ...argocdRoutes(spec)])
+  const monitors = spec.imported === undefined ? hubbleMonitor(spec) : []
+  return withNamespaces([...components, ...last, ...velero(spec), ...monitors, ...argocdRoutes(spec)])
 }
 
 function renderNetwork(spec: ClusterSpec): readonly Component[] {
+  // An imported cluster keeps its own CNI.
+  if (spec.imported !== undefined) return []
   const cni = spec.network.cni
   switch (cni.kind) {
     case 'flannel':

@@ -28,13 +28,15 @@ export const ingress = defineComponent('ingress', {
 
 function validate(context: ValidationContext, settings: Settings): readonly FileProblem[] {
   const { spec } = context
-  const { cni } = spec.network
+  const cni = spec.network?.cni
   const report = (what: string, remedy: string) => [incompatible(context, at('ingress', 'class'), what, remedy)]
   if (settings.class === 'gateway' && spec.components.gateway === undefined)
     return report('class "gateway" needs a Gateway, and the spec has none', 'Add `gateway` to `components`.')
+  // An imported cluster may have its own controller.
+  if (spec.imported !== undefined) return []
   if (settings.class === 'traefik' && spec.components.traefik === undefined && !isBundled(spec, 'traefik'))
     return report('class "traefik" needs Traefik, which is not installed', 'Add `traefik` to `components`.')
-  if (settings.class === 'cilium' && !(cni.kind === 'cilium' && cni.ingress))
+  if (settings.class === 'cilium' && !(cni?.kind === 'cilium' && cni.ingress))
     return report(
       `class "cilium" needs Cilium's ingress controller, which is not enabled`,
       'Set `ingress: true` under `network.cni`.',

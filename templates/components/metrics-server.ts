@@ -34,6 +34,7 @@ export const metricsServer = defineComponent('metrics-server', {
 })
 
 function validate(context: ValidationContext, { insecureKubeletTls }: Settings): readonly FileProblem[] {
+  if (context.spec.imported !== undefined) return []
   const { title } = distributionOf(context.spec)
   const { selfSignedKubeletCertificates } = environmentOf(context.spec)
   const report = (what: string, remedy: string) => [incompatible(context, at('metrics-server'), what, remedy)]

@@ -90,7 +90,11 @@ function advise(spec: ClusterSpec, settings: Settings, components: readonly Comp
       return [
         { path, what: `The quota for ${namespace} forbids the pods of ${chart.name} that set no requests`, remedy },
       ]
-    if (machinesFor(spec, []).some((machine) => canHold(spec, machine, quota.defaults ?? {}))) return []
+    if (
+      spec.imported !== undefined ||
+      machinesFor(spec, []).some((machine) => canHold(spec, machine, quota.defaults ?? {}))
+    )
+      return []
     return [{ path, what: `Pods of ${chart.name} that set no requests get defaults that fit no machine`, remedy }]
   })
 }

@@ -5,7 +5,7 @@ import type { Advisory } from '../../src/core/model/blueprint.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { type Draft, problemAt } from '../../src/core/spec/draft.ts'
+import { type CommonDraft, problemAt } from '../../src/core/spec/draft.ts'
 import { hostName, secretName } from '../../src/core/spec/notation.ts'
 import type { Path } from '../../src/core/spec/source-text.ts'
 import { engineChart } from './engine-component.ts'
@@ -56,7 +56,8 @@ export const rancher = defineComponent('rancher', {
   render,
 })
 
-function validateKubernetesVersion(draft: Draft, { version }: Settings): readonly FileProblem[] {
+function validateKubernetesVersion(draft: CommonDraft, { version }: Settings): readonly FileProblem[] {
+  if (draft.spec.imported !== undefined) return []
   const kubernetes = minorOf(draft.spec.kubernetes.version)
   const minor = minorOf(chartVersion(CHART, version) ?? '')
   const newest = NEWEST_KUBERNETES[minor]
@@ -175,7 +176,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const values = {
     hostname: host,
     // A second replica on the same machine adds no availability.
-    replicas: Math.min(settings.replicas, spec.machines.length),
+    replicas: spec.imported === undefined ? Math.min(settings.replicas, spec.machines.length) : settings.replicas,
     ...(isPrivate ? PRIVATE_TLS : PUBLIC_TLS),
     networkExposure: { type: 'none' },
     // Argo CD would run this hook when the Application is deleted, although Rancher stays.

@@ -178,7 +178,7 @@ function tcpRoutes(spec: ClusterSpec): readonly Component[] {
 /** The Service settings that restrict ServiceLB to one machine, and to the tailnet if the machine is in one. */
 function binding(spec: ClusterSpec): Readonly<Record<string, unknown>> {
   const machine = traefikMachine(spec)
-  if (machine === undefined) return {}
+  if (machine === undefined || spec.imported !== undefined) return {}
   const vpn = environmentOf(spec).vpnRange
   const isInVpn = vpn !== undefined && isInSubnet(machine.address, vpn)
   return {

@@ -1,7 +1,7 @@
 import type { DistributionName } from '../../src/core/distributions/index.ts'
 import type { Blueprint, EarlierRecipe } from '../../src/core/model/blueprint.ts'
 import type { HostRecipe } from '../../src/core/model/steps/host.ts'
-import type { ClusterSpec, Kubernetes, Machine } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Kubernetes, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { withLonghorn } from './common/longhorn.ts'
 import { withNvidiaToolkit } from './common/nvidia-toolkit.ts'
 import { ALL_HOST_FIXES, earlierRecipes, type HostFixes } from './host-fixes.ts'
@@ -13,9 +13,9 @@ type Membership = Pick<Blueprint, 'kubeadm' | 'k3s'>
 
 /** The templates of one distribution. `K` is its section of the spec. */
 interface MachineTemplates<K extends Kubernetes = Kubernetes> {
-  recipe(spec: ClusterSpec, kubernetes: K, machine: Machine, fixes: HostFixes, peers: readonly string[]): HostRecipe
+  recipe(spec: BuiltSpec, kubernetes: K, machine: Machine, fixes: HostFixes, peers: readonly string[]): HostRecipe
   /** What each machine needs to create or join the cluster. */
-  membership(spec: ClusterSpec, kubernetes: K): Membership
+  membership(spec: BuiltSpec, kubernetes: K): Membership
 }
 
 const TEMPLATES: {
@@ -26,9 +26,7 @@ const TEMPLATES: {
 }
 
 /** The host recipe and the cluster membership settings of each machine. */
-export function machinesOf(
-  spec: ClusterSpec,
-): Pick<Blueprint, 'recipes' | 'earlierRecipes' | 'admitting'> & Membership {
+export function machinesOf(spec: BuiltSpec): Pick<Blueprint, 'recipes' | 'earlierRecipes' | 'admitting'> & Membership {
   const { kubernetes } = spec
   const templates: MachineTemplates = TEMPLATES[kubernetes.distribution]
   const admitting = (peers: readonly string[]) =>
@@ -48,7 +46,7 @@ export function machinesOf(
 }
 
 function recipesOf(
-  spec: ClusterSpec,
+  spec: BuiltSpec,
   build: (machine: Machine, fixes: HostFixes) => HostRecipe,
 ): Pick<Blueprint, 'recipes' | 'earlierRecipes'> {
   const machines = new Map(spec.machines.map((machine) => [machine.name, machine]))

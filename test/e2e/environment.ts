@@ -31,7 +31,7 @@ import type { Facts } from '../../src/core/model/facts.ts'
 import { planCluster } from '../../src/core/planner/plan-cluster.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import { yamlDocument } from '../../src/core/manifest.ts'
-import type { ClusterSpec, EngineName } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, EngineName } from '../../src/core/spec/cluster-spec.ts'
 import { readConfig } from '../../src/entry/config.ts'
 import { serve, type Serving } from '../../src/entry/node.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -44,6 +44,7 @@ import { acceleratedClock } from '../support/fast-clock.ts'
 import { collectedLog } from '../support/collected-log.ts'
 import type { ForgeDriver } from '../support/forge-driver.ts'
 import { machineStates, unplannedDisruptions } from './impact.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 export const REPOSITORY = 'house/homelab'
 export const FILE = 'clusters/home/cluster.yaml'
@@ -402,15 +403,15 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
     (await forge.comments(REPOSITORY, pull.number)).find(
       ({ byApp, body }) => byApp && body.includes(`slipway:${topic}`),
     )
-  const specOf = (text: string): ClusterSpec => {
+  const specOf = (text: string): BuiltSpec => {
     const { spec, problems } = parseClusterSpec(text, `clusters/${cluster}/cluster.yaml`, {
       repository: repositoryOf(offer),
     })
     if (spec === undefined) throw new Error(problems.map(({ line, what }) => `${line}: ${what}`).join('\n'))
-    return spec
+    return builtSpec(spec)
   }
   /** Read-only use: the lowest fence, and no key is registered. */
-  const lanFor = (spec: ClusterSpec) => ({
+  const lanFor = (spec: BuiltSpec) => ({
     repository: offer.repository,
     spec,
     fence: 0,

@@ -6,9 +6,10 @@ import { GUIDE_TOKEN } from '../../sim/proxmox/guide-token.ts'
 import { DEFAULT_STORAGES } from '../../sim/proxmox/storage.ts'
 import type { BareHost } from '../../sim/ssh/hosts.ts'
 import { clusterFile } from '../../src/core/layout.ts'
-import type { ClusterSpec, EngineName, ExistingHost } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, EngineName, ExistingHost } from '../../src/core/spec/cluster-spec.ts'
 import { type E2eEnvironment, e2eEnvironment } from '../e2e/environment.ts'
 import { example, parse } from '../unit/core/spec/home.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 /** The upstream hosts that the simulated mirror serves, by the kind of download. */
 const MIRRORED = {
@@ -27,14 +28,14 @@ export interface ExampleOptions {
   /** Overrides what is derived from the spec. */
   readonly world?: SimWorldOptions
   /** Prepares what the example expects to exist, such as a VM template or a tailnet. */
-  readonly prepare?: (site: E2eEnvironment, spec: ClusterSpec) => Promise<void> | void
+  readonly prepare?: (site: E2eEnvironment, spec: BuiltSpec) => Promise<void> | void
 }
 
 export interface ExampleSite extends E2eEnvironment {
   readonly file: string
   /** The example with the simulated hosts' keys and the simulated mirror. */
   readonly text: string
-  readonly cluster: ClusterSpec
+  readonly cluster: BuiltSpec
 }
 
 /** An example's cluster file, for another engine if one is given. */
@@ -47,10 +48,10 @@ export function exampleDocument({ name, engine }: ExampleOptions): Document {
   return document
 }
 
-export function exampleSpec(name: string, document: Document): ClusterSpec {
+export function exampleSpec(name: string, document: Document): BuiltSpec {
   const { spec, problems } = parse(String(document), clusterFile(name))
   if (spec === undefined) throw new Error(problems.map(({ line, what }) => `${line}: ${what}`).join('\n'))
-  return spec
+  return builtSpec(spec)
 }
 
 /** An end-to-end environment with the hosts and the Proxmox cluster that an example's spec describes. */
@@ -109,7 +110,7 @@ function replaceHostKeys(document: Document, keys: ReadonlyMap<string, string>):
 }
 
 /** A Proxmox cluster with room for the spec's VMs, and the runner's allow-list for it. */
-function hypervisor({ machines, providers }: ClusterSpec) {
+function hypervisor({ machines, providers }: BuiltSpec) {
   const vms = machines.filter((machine) => machine.kind === 'vm')
   if (vms.length === 0) return { proxmox: {}, allow: {} }
   const unique = (names: readonly (string | undefined)[]) => [...new Set(names)].filter((name) => name !== undefined)

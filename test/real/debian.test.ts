@@ -24,10 +24,11 @@ import { systemClock } from '../../runner/clients/system-clock.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { digest } from '../../src/core/canonical.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 const WITHIN = { timeoutMs: 60_000 }
 const REPOSITORY = {
@@ -49,7 +50,7 @@ const SETUPS = {
 } as const
 type Name = keyof typeof SETUPS
 
-function specOf(name: Name, machine: Machine, packages: string, network = ''): ClusterSpec {
+function specOf(name: Name, machine: Machine, packages: string, network = ''): BuiltSpec {
   const { kubernetes: version, runtime, firewall, more } = SETUPS[name]
   const text = `apiVersion: slipway.dev/v1alpha1
 kind: Cluster
@@ -66,10 +67,10 @@ spec:
 `
   const { spec, problems } = parseClusterSpec(text, `clusters/${name}/cluster.yaml`, { repository: REPOSITORY })
   if (spec === undefined) throw new Error(problems.map(({ what, line }) => `${line}: ${what}`).join('\n'))
-  return spec
+  return builtSpec(spec)
 }
 
-function preparation(spec: ClusterSpec, recipe = blueprint(spec).recipes[spec.name]): Step<'prepare-host'> {
+function preparation(spec: BuiltSpec, recipe = blueprint(spec).recipes[spec.name]): Step<'prepare-host'> {
   const machine = spec.machines[0]
   if (recipe === undefined || machine?.kind !== 'host') throw new Error('nothing is to be prepared')
   const { name, address, port, user, hostKey } = machine
@@ -274,7 +275,7 @@ describe.skipIf(missing !== undefined)(
     test('SSH ranges must include the runner, and then still admit it', async () => {
       const { lan, step, sh } = await place.ofName('n-1', 1)
       const apply = async (cidr: string): Promise<void> => {
-        const spec = { ...lan.spec, access: { sshFrom: [cidr], admins: [] } }
+        const spec = { ...builtSpec(lan.spec), access: { sshFrom: [cidr], admins: [] } }
         const { firewall } = blueprint(spec).recipes['n-1']!
         await prepareHost.apply(preparation(spec, { ...step.recipe, firewall }), { ...lan, spec }, context())
       }

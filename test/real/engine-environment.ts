@@ -25,7 +25,7 @@ import type { Facts } from '../../src/core/model/facts.ts'
 import { noFacts } from '../../src/core/model/facts.ts'
 import { clusterFile } from '../../src/core/layout.ts'
 import { planCluster } from '../../src/core/planner/plan-cluster.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import type { PlannedStep, Step, StepKind } from '../../src/core/model/step.ts'
 import type { RecordedKey } from '../../src/core/rotation/deploy-key.ts'
@@ -33,6 +33,7 @@ import { githubForge } from '../../src/forge/github/index.ts'
 import type { DeployKey, RepoInfo } from '../../src/ports/forge.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
 import { GREETER, METALLB } from './small-chart.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 export const REPO = 'jane/homelab'
 export const CLUSTER = 'real'
@@ -63,7 +64,7 @@ export interface EngineEnvironment extends AsyncDisposable {
   readonly api: LocalApi
   readonly node: ProcessNode
   readonly lan: Lan
-  readonly spec: ClusterSpec
+  readonly spec: BuiltSpec
   /** The spec as it would be committed. */
   readonly specText: string
   readonly forge: SimGithub
@@ -71,7 +72,7 @@ export interface EngineEnvironment extends AsyncDisposable {
   readonly keystore: Keystore
   readonly git: OpensshControl
   /** The runner's state, opened for another spec of the same cluster. */
-  openLan(spec: ClusterSpec): Promise<Lan & AsyncDisposable>
+  openLan(spec: BuiltSpec): Promise<Lan & AsyncDisposable>
   /** The deploy keys that are registered with the forge. */
   readonly deployKey: {
     list(): Promise<readonly RecordedKey[]>
@@ -271,10 +272,10 @@ spec:
 ${manifests}`
 }
 
-function specOf(text: string, repository: ClusterSpec['gitops']['repository']): ClusterSpec {
+function specOf(text: string, repository: BuiltSpec['gitops']['repository']): BuiltSpec {
   const { spec, problems } = parseClusterSpec(text, clusterFile(CLUSTER), { repository })
   if (spec === undefined) throw new Error(problems.map(({ what, line }) => `${line}: ${what}`).join('\n'))
-  return spec
+  return builtSpec(spec)
 }
 
 async function recorded({ id, title, publicKey, createdAt = '' }: DeployKey): Promise<RecordedKey> {

@@ -27,13 +27,14 @@ import { blueprint } from '../../src/blueprint/blueprint.ts'
 import type { Facts } from '../../src/core/model/facts.ts'
 import { yamlDocument } from '../../src/core/manifest.ts'
 import { planCluster } from '../../src/core/planner/plan-cluster.ts'
-import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import { appEnvironment } from '../support/app-environment.ts'
 import { starterPolicy } from '../../templates/starters/repository.ts'
 import { checkoutCommand, startChild, type Child, type Command } from '../../tour/child.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 import { mirrorsOf, openFluxSite, type FluxSiteOptions } from './flux-site.ts'
+import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 export const REPOSITORY = 'house/homelab'
 export const FILE = 'clusters/home/cluster.yaml'
@@ -212,16 +213,16 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
     const config = readRunnerConfig(runnerYaml)
     const keys = fileKeystore(config.state)
     const offer = readIdentity(keys)!.repositories[0]!
-    const read = new Map<string, ClusterSpec>()
-    const specOf = (text: string): ClusterSpec => {
+    const read = new Map<string, BuiltSpec>()
+    const specOf = (text: string): BuiltSpec => {
       const known = read.get(text)
       if (known !== undefined) return known
       const { spec, problems } = parseClusterSpec(text, FILE, { repository: repositoryOf(offer) })
       if (spec === undefined) throw new Error(problems.map(({ line, what }) => `${line}: ${what}`).join('\n'))
-      read.set(text, spec)
-      return spec
+      read.set(text, builtSpec(spec))
+      return builtSpec(spec)
     }
-    const looking = async <T>(text: string, look: (lan: Lan, spec: ClusterSpec) => Promise<T>): Promise<T> => {
+    const looking = async <T>(text: string, look: (lan: Lan, spec: BuiltSpec) => Promise<T>): Promise<T> => {
       const spec = specOf(text)
       await using lan = await openLan(config, keys, {
         repository: offer.repository,

@@ -13,6 +13,7 @@ import { k3sSecrets, restoreK3s } from './restore.ts'
 import { k3sEtcd, k3sSqlite } from './snapshot.ts'
 import { shellScript } from '../../host/shell-script.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 export const k3s = {
   actions: { 'init-k3s': initK3s, 'join-k3s': joinK3s, 'join-tailnet': joinTailnet },
@@ -29,9 +30,9 @@ export const k3s = {
     renewsStoredKubeconfig: () => false,
     nodeUnits: (_spec, { role }) => [role === 'control-plane' ? 'k3s' : 'k3s-agent'],
     tailnetInterface: ({ kubernetes }) =>
-      kubernetes.distribution === 'k3s' ? kubernetes.tailnet?.interface : undefined,
+      kubernetes?.distribution === 'k3s' ? kubernetes.tailnet?.interface : undefined,
     isTailnetAddress(spec, machine, address) {
-      const tailnet = joinedTailnet(spec, machine)
+      const tailnet = joinedTailnet(builtSpec(spec), machine)
       return tailnet !== undefined && isInTailnet(address, tailnet)
     },
   },
@@ -52,7 +53,7 @@ export const k3s = {
   },
   backup: {
     snapshotSource: ({ kubernetes }) =>
-      kubernetes.distribution === 'k3s' && kubernetes.datastore === 'etcd' ? k3sEtcd : k3sSqlite,
+      kubernetes?.distribution === 'k3s' && kubernetes.datastore === 'etcd' ? k3sEtcd : k3sSqlite,
     assertRestorable(contents, machine) {
       k3sSecrets(contents, machine)
     },

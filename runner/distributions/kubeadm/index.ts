@@ -35,7 +35,7 @@ export const kubeadm = {
     renewsStoredKubeconfig: ({ machines }, machine) =>
       machines.find(({ role }) => role === 'control-plane') === machine,
     nodeUnits: ({ kubernetes }) => [
-      kubernetes.distribution === 'kubeadm' && kubernetes.runtime.kind === 'crio' ? 'crio' : 'containerd',
+      kubernetes?.distribution === 'kubeadm' && kubernetes.runtime.kind === 'crio' ? 'crio' : 'containerd',
       'kubelet',
     ],
     tailnetInterface: () => undefined,

@@ -3,6 +3,7 @@ import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { overlap, parseSubnet, rangeOf } from '../../../src/core/spec/ipv4.ts'
 import type { FirewallRule } from '../../../src/core/model/steps/host.ts'
 import { vitalRules } from '../../../templates/machines/common/firewall.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 /**
  * Returns a problem if the host's own firewall blocks traffic that the cluster needs.
@@ -17,11 +18,11 @@ export function blockingFirewallProblem(output: string, spec: ClusterSpec, name:
   const [zone, ...zones] = linesOf('firewalld')
   const rules = zone === undefined ? ufw : zoneRules(zones, zone)
   if (rules.length === 0) return undefined
-  const blocked = vitalRules(spec, machine).flatMap((rule) =>
-    rule.from.filter((from) => !mayPass(rules, { ...rule, from, pods: from === spec.network.pods })),
+  const blocked = vitalRules(builtSpec(spec), machine).flatMap((rule) =>
+    rule.from.filter((from) => !mayPass(rules, { ...rule, from, pods: from === builtSpec(spec).network.pods })),
   )
   if (blocked.length === 0) return undefined
-  const sources = [...new Set([spec.network.pods, ...blocked])]
+  const sources = [...new Set([builtSpec(spec).network.pods, ...blocked])]
   const command =
     zone === undefined
       ? `for from in ${sources.join(' ')}; do ufw allow from $from; done`

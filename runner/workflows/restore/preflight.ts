@@ -3,6 +3,7 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { RestoreState } from '../../backup/restore-state.ts'
 import type { BackupContents } from '../../lan/backup.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 /**
  * Checks that the spec describes the backup's cluster, with one control plane and a version that can read its datastore.
@@ -21,7 +22,7 @@ export function assertSpecMatchesBackup(spec: ClusterSpec, { manifest }: BackupC
       `the spec of ${spec.name} has several control planes, but a restore needs exactly one`,
       'Remove all but one from the spec, restore, then add the others again and apply.',
     )
-  const { kubernetes } = spec
+  const { kubernetes } = builtSpec(spec)
   const datastore = 'datastore' in kubernetes ? kubernetes.datastore : 'etcd'
   if (manifest.distribution !== kubernetes.distribution || manifest.datastore !== datastore)
     throw mismatch(

@@ -30,6 +30,7 @@ import {
 import { restorePlan } from './restore-plan.ts'
 import type { BackupContents } from '../../lan/backup.ts'
 import { restartRetention } from '../../state/retention-start.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 export interface RestoreBackupRequest {
   readonly config: RunnerConfig
@@ -88,7 +89,7 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
   const restoredKeys = restoreKeys(keys, repository, contents)
   return await withLan(config, spec, { fence: lock.fence, repository }, async (lan, access): Promise<RestoreResult> => {
     const observed = await access.gather(spec, lan)
-    const resolved = withBackupVersion(lan.spec, contents.manifest.kubernetesVersion, observed)
+    const resolved = withBackupVersion(builtSpec(lan.spec), contents.manifest.kubernetesVersion, observed)
     const planned = planCluster(resolved, blueprint(resolved), withoutCluster(observed))
     if (planned.plan === undefined) return { outcome: 'rejected', problems: planned.problems }
     const { preparation, init, whole } = restorePlan(planned.plan)

@@ -41,7 +41,7 @@ export const validate: CommandSpec<{ readonly at?: string }> = {
     else {
       for (const { cluster, spec } of clusters)
         print(
-          `✔ ${cluster}: ${count(spec?.machines.length ?? 0, 'machine')}, Kubernetes ${spec?.kubernetes.version}, no problems\n`,
+          `✔ ${cluster}: ${spec?.kubernetes === undefined ? 'imported' : `${count(spec.machines.length, 'machine')}, Kubernetes ${spec.kubernetes.version}`}, no problems\n`,
         )
       print(`\nNext: ${invocation} plan\n`)
     }

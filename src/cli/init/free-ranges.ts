@@ -52,7 +52,7 @@ function takenIds(specs: readonly ClusterSpec[]): readonly NumberRange[] {
 
 function takenAddresses(specs: readonly ClusterSpec[]): readonly NumberRange[] {
   return specs.flatMap((spec) => [
-    ...[...spec.machines.map(({ address }) => address), spec.endpoint.host].flatMap((text) => {
+    ...[...spec.machines.map(({ address }) => address), spec.endpoint?.host ?? ''].flatMap((text) => {
       const address = parseAddress(text)
       return address === undefined ? [] : { first: address, last: address }
     }),

@@ -1,8 +1,8 @@
-import { type Addon, addonRelease, minorOf, runsOn } from './catalog.ts'
+import { type Addon, addonRelease, defaultAddonRelease, minorOf, runsOn } from './catalog.ts'
 import { distributionOf } from '../distributions/index.ts'
 import type { Facts, KubernetesFacts, RunningVersions } from '../model/facts.ts'
 import { newestVersion } from './kubernetes-version.ts'
-import type { ClusterSpec, Floating } from '../spec/cluster-spec.ts'
+import type { BuiltSpec, ClusterSpec, Floating, ImportedSpec } from '../spec/cluster-spec.ts'
 
 /** The versions that the facts show. While the API is unreachable, these are the last ones observed. */
 export function runningVersions({ kubernetes, gitops, lastVersions }: Facts): RunningVersions {
@@ -31,7 +31,7 @@ function newestControlPlaneVersion({ version, nodes }: KubernetesFacts): string 
  * Replaces the catalog's defaults for bare and omitted versions with the running ones, so that only a spec edit
  * upgrades a cluster. Returns the same object if nothing differs.
  */
-export function withRunningVersions(spec: ClusterSpec, running: RunningVersions): ClusterSpec {
+export function withRunningVersions(spec: BuiltSpec, running: RunningVersions): BuiltSpec {
   const { kubernetes, network, gitops, floatingVersions: floating = {} } = spec
   const { cni } = network
   const addonVersion = (addon: Addon, resolved: string, how: Floating | undefined): string => {
@@ -55,8 +55,25 @@ export function withRunningVersions(spec: ClusterSpec, running: RunningVersions)
   }
 }
 
+/**
+ * The same for an imported cluster. Its owner upgrades Kubernetes without a spec edit, so that never moves the engine.
+ * A new engine gets the default for the running Kubernetes.
+ */
+export function withRunningEngine(spec: ImportedSpec, running: RunningVersions): ImportedSpec {
+  const { engine, version: resolved } = spec.gitops
+  const floating = spec.floatingVersions?.engine
+  if (engine === 'none' || floating === undefined) return spec
+  const installed = running[engine]
+  const { version = resolved } =
+    (installed === undefined
+      ? defaultAddonRelease(engine, running.kubernetes ?? '')
+      : addonRelease(engine, installed)) ?? {}
+  if (version === resolved || (floating === 'patch' && minorOf(version) !== minorOf(resolved))) return spec
+  return { ...spec, gitops: { ...spec.gitops, version } }
+}
+
 /** Facts end up in package names and URLs here, so they pass the same check as a version in the file. */
-function runningPatch({ kubernetes, floatingVersions }: ClusterSpec, running: string | undefined): string | undefined {
+function runningPatch({ kubernetes, floatingVersions }: BuiltSpec, running: string | undefined): string | undefined {
   if (floatingVersions?.kubernetes === undefined || running === undefined) return undefined
   if (minorOf(running) !== minorOf(kubernetes.version)) return undefined
   return distributionOf({ kubernetes }).resolveVersion(running)
@@ -66,7 +83,7 @@ function runningPatch({ kubernetes, floatingVersions }: ClusterSpec, running: st
  * For a restore, a bare version means the backup's patch. If the cluster was patched after the backup, it means that
  * patch, because surviving kubelets must not be newer than the restored API server.
  */
-export function withBackupVersion(spec: ClusterSpec, backupVersion: string, facts: Facts): ClusterSpec {
+export function withBackupVersion(spec: BuiltSpec, backupVersion: string, facts: Facts): BuiltSpec {
   const candidates = [backupVersion, runningVersions(facts).kubernetes].flatMap((one) => runningPatch(spec, one) ?? [])
   const kubernetes = newestVersion(candidates)
   return kubernetes === undefined ? spec : withRunningVersions(spec, { kubernetes })
@@ -77,6 +94,7 @@ export function withBackupVersion(spec: ClusterSpec, backupVersion: string, fact
  * with what the app rendered from facts. A bundle depends on neither the Kubernetes patch nor the engine's version.
  */
 export function withBundleVersions(spec: ClusterSpec, bundle: ReadonlyMap<string, string>): ClusterSpec {
+  if (spec.imported !== undefined) return spec
   const { kind } = spec.network.cni
   const marks = new RegExp(`slipway\\.dev/component: ${kind}\\s+slipway\\.dev/version: (\\S+)`)
   const [version] = [...bundle.values()].flatMap((text) => marks.exec(text)?.[1] ?? [])

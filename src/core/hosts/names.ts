@@ -3,7 +3,7 @@ import type { Facts, HostAddress } from '../model/facts.ts'
 import type { ProblemFields } from '../model/problem.ts'
 import { getOwn, type PlanContext } from '../planner/context.ts'
 import { listNames } from '../planner/name-list.ts'
-import type { ClusterSpec, Machine } from '../spec/cluster-spec.ts'
+import type { BuiltSpec, ClusterSpec, Machine } from '../spec/cluster-spec.ts'
 import { servicePool } from '../spec/exposure.ts'
 import { numbersOf, overlap, parseAddress, parseSubnet, rangeOf } from '../spec/ipv4.ts'
 
@@ -22,15 +22,18 @@ export function withHostAddress<M extends Machine>(machine: M, facts: Addresses)
 }
 
 /** Replaces host names with their addresses. Returns the same object if nothing changes. */
-export function withHostAddresses(spec: ClusterSpec, facts: Addresses): ClusterSpec {
+export function withHostAddresses<Spec extends ClusterSpec>(spec: Spec, facts: Addresses): Spec {
+  if (spec.endpoint === undefined) return spec
+  const { endpoint } = spec
   const machines = spec.machines.map((machine) => withHostAddress(machine, facts))
   if (machines.every((machine, i) => machine === spec.machines[i])) return spec
-  const host = machines.find(({ name }) => name === spec.endpoint.followsMachine)?.address ?? spec.endpoint.host
-  return { ...spec, machines, endpoint: { ...spec.endpoint, host } }
+  const host = machines.find(({ name }) => name === endpoint.followsMachine)?.address ?? endpoint.host
+  return { ...spec, machines, endpoint: { ...endpoint, host } }
 }
 
 /** Checks what validation could not: that each name has a usable address, and that a node's address has not changed. */
 export function checkHostNames(spec: ClusterSpec, facts: Addresses): readonly ProblemFields[] {
+  if (spec.imported !== undefined) return []
   return spec.machines.flatMap((machine): readonly ProblemFields[] => {
     const result = resultFor(machine, facts)
     if (result === undefined) return []
@@ -65,7 +68,7 @@ function describeMove(machine: Machine, { name, address, movedTo }: HostAddress)
   return `${name} now resolves to ${movedTo}, but "${machine.name}" joined the cluster with ${address}`
 }
 
-function conflictOf(spec: ClusterSpec, machine: Machine, address: string): string | undefined {
+function conflictOf(spec: BuiltSpec, machine: Machine, address: string): string | undefined {
   const { endpoint, machines, network } = spec
   const twin = machines.find((other) => other.name !== machine.name && other.address === address)
   if (twin !== undefined) return `which is also the address of "${twin.name}"`

@@ -1,7 +1,7 @@
 // Whether control planes run ordinary pods.
 import { distributionOf } from '../distributions/index.ts'
 import type { NodeFacts } from '../model/facts.ts'
-import type { ClusterSpec, Machine, Taint } from '../spec/cluster-spec.ts'
+import type { BuiltSpec, Machine, Taint } from '../spec/cluster-spec.ts'
 
 export const CONTROL_PLANE_TAINT: Taint = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }
 /** kubeadm sets it on control planes. MetalLB does not announce addresses from a node that has it. */
@@ -9,7 +9,7 @@ const EXCLUSION_LABEL = 'node.kubernetes.io/exclude-from-external-load-balancers
 /** Records that the spec sets `schedulable`, so that removing the field restores the default. */
 const MARKER_LABEL = 'slipway.dev/schedulable'
 
-type Spec = Pick<ClusterSpec, 'kubernetes' | 'machines'>
+type Spec = Pick<BuiltSpec, 'kubernetes' | 'machines'>
 
 export function isControlPlaneTaint({ key, effect }: { readonly key: string; readonly effect: string }): boolean {
   return key === CONTROL_PLANE_TAINT.key && effect === CONTROL_PLANE_TAINT.effect

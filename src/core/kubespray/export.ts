@@ -2,7 +2,7 @@ import { gatesFlag } from '../catalog/feature-gates.ts'
 import { NODE_LOCAL_DNS, NODE_PREFIX, READ_ONLY_PORT } from '../kubelet.ts'
 import { Problem } from '../model/problem.ts'
 import { providerOf } from '../providers/index.ts'
-import type { ClusterSpec, FeatureGates, Kubeadm, Machine, Reservation } from '../spec/cluster-spec.ts'
+import type { BuiltSpec, FeatureGates, Kubeadm, Machine, Reservation } from '../spec/cluster-spec.ts'
 import { parseAddress } from '../spec/ipv4.ts'
 import { ansibleYaml, type Variables } from './ansible-yaml.ts'
 import { installable, KUBESPRAY_RELEASES, type KubesprayRelease, type Software } from './releases.ts'
@@ -19,7 +19,7 @@ export interface KubesprayExport {
  * The inventory with which a Kubespray release builds the spec's cluster.
  * @throws Problem `compat.kubespray` if the release cannot install the distribution or a version.
  */
-export function exportKubespray(spec: ClusterSpec, release: KubesprayRelease): KubesprayExport {
+export function exportKubespray(spec: BuiltSpec, release: KubesprayRelease): KubesprayExport {
   const { kubernetes, machines } = spec
   if (kubernetes.distribution !== 'kubeadm')
     throw incompatible(
@@ -60,7 +60,7 @@ function incompatible(what: string, remedy: string): Problem {
   return new Problem({ code: 'compat.kubespray', what, remedy, retry: 'never' })
 }
 
-function inventory(spec: ClusterSpec): Variables {
+function inventory(spec: BuiltSpec): Variables {
   const group = (machines: readonly Machine[]) => ({
     hosts: Object.fromEntries(machines.map(({ name }) => [name, {}])),
   })
@@ -90,7 +90,7 @@ function inventory(spec: ClusterSpec): Variables {
   }
 }
 
-function knownHosts(spec: ClusterSpec): string {
+function knownHosts(spec: BuiltSpec): string {
   return spec.machines
     .map((machine) => providerOf(machine).access(spec, machine).target)
     .flatMap(({ address, port, hostKey }) =>
@@ -99,7 +99,7 @@ function knownHosts(spec: ClusterSpec): string {
     .join('')
 }
 
-function endpointVariables({ endpoint: { host, port, keptBy, certSANs }, machines }: ClusterSpec): Variables {
+function endpointVariables({ endpoint: { host, port, keptBy, certSANs }, machines }: BuiltSpec): Variables {
   const isName = parseAddress(host) === undefined
   const isDirect = keptBy === 'control-plane'
   const names = isDirect && host !== machines[0]?.address ? [host, ...certSANs] : certSANs
@@ -128,7 +128,7 @@ function runtimeVariables({ runtime: { kind, version, storageDir, stateDir } }: 
   }
 }
 
-function clusterVariables(spec: ClusterSpec, kubernetes: Kubeadm, pin: Pin): Variables {
+function clusterVariables(spec: BuiltSpec, kubernetes: Kubeadm, pin: Pin): Variables {
   const { network, endpoint, floatingVersions } = spec
   const { kubelet, proxyMode, nodeLocalDns = false } = kubernetes
   return {
@@ -166,7 +166,7 @@ function gateVariables({ featureGates, kubelet }: Kubeadm): Variables {
   )
 }
 
-function cniVariables({ network: { cni }, floatingVersions }: ClusterSpec, pin: Pin): Variables {
+function cniVariables({ network: { cni }, floatingVersions }: BuiltSpec, pin: Pin): Variables {
   const floating = floatingVersions?.cni
   switch (cni.kind) {
     case 'calico': {
@@ -202,7 +202,7 @@ function cniVariables({ network: { cni }, floatingVersions }: ClusterSpec, pin: 
   }
 }
 
-function addonVariables({ components }: ClusterSpec): Variables {
+function addonVariables({ components }: BuiltSpec): Variables {
   const settings = components['metrics-server']
   return {
     metrics_server_enabled: settings !== undefined,
@@ -219,7 +219,7 @@ function hostVariables({ labels, taints, reserved }: Machine): Variables {
   }
 }
 
-function omitted(spec: ClusterSpec, { firewall, packages }: Kubeadm): readonly string[] {
+function omitted(spec: BuiltSpec, { firewall, packages }: Kubeadm): readonly string[] {
   const { cni } = spec.network
   const isSet: Readonly<Record<string, boolean>> = {
     gitops: spec.gitops.engine !== 'none',

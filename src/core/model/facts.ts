@@ -50,10 +50,25 @@ export interface Facts {
   /** With `apiSilent`: what the cluster ran when its API last responded. */
   readonly lastVersions?: RunningVersions
   readonly gitops?: GitopsFacts
+  /** Present if the spec is of an imported cluster, or the runner has recorded one under this name. */
+  readonly imported?: ImportedFacts
   /** Encrypted backups on the runner. Absent if the spec has no backup schedule. */
   readonly backup?: BackupFacts
   /** The SHA-256 of fetched manifests and charts by URL, pinned on first use. */
   readonly artifacts: Readonly<Record<string, string>>
+}
+
+export interface ImportedFacts {
+  /** The fingerprint of the CA that the connection leads to. Absent if the kubeconfig could not be read. */
+  readonly caFingerprint?: string
+  /** The CA fingerprint in the runner's record. Absent until the import is applied. */
+  readonly recorded?: string
+  /** Why the cluster could not be read. `apiSilent` is then set. */
+  readonly problem?: { readonly code: string; readonly what: string; readonly remedy?: string }
+  /** The runner manages the machines of a cluster with this name. */
+  readonly built?: true
+  /** Every engine in the cluster, and whether Slipway installed it. Absent if that could not be determined. */
+  readonly engines?: readonly { readonly engine: EngineName; readonly namespace?: string; readonly managed: boolean }[]
 }
 
 /** Exact versions without `v`, of Kubernetes and of each installed CNI or engine. */

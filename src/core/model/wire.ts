@@ -436,6 +436,30 @@ export const FactsJson = z.strictObject({
       copied: InstantText.optional(),
     })
     .optional(),
+  imported: z
+    .strictObject({
+      caFingerprint: z.string().max(100).optional(),
+      recorded: z.string().max(100).optional(),
+      problem: z
+        .strictObject({
+          code: z.string().max(100),
+          what: z.string().max(2000),
+          remedy: z.string().max(2000).optional(),
+        })
+        .optional(),
+      built: z.literal(true).optional(),
+      engines: z
+        .array(
+          z.strictObject({
+            engine: z.enum(['flux', 'argocd', 'fleet']),
+            namespace: z.string().max(63).optional(),
+            managed: z.boolean(),
+          }),
+        )
+        .max(50)
+        .optional(),
+    })
+    .optional(),
   artifacts: z.record(z.string().max(1000), Hex64),
 })
 

@@ -7,11 +7,11 @@ import type { ClusterSpec } from '../spec/cluster-spec.ts'
 import type { SourceMirrors } from '../model/steps/gitops.ts'
 import type { PlanDraft } from './draft.ts'
 import { initIds } from './nodes.ts'
-import { getOwn, type PlanContext } from './context.ts'
+import { getOwn, type ClusterContext } from './context.ts'
 import { describeValues } from '../values.ts'
 
 /** Applies and removes the components that the runner owns: the CNI, and CRDs that other components need. */
-export function planComponents(context: PlanContext, draft: PlanDraft): void {
+export function planComponents(context: ClusterContext, draft: PlanDraft): void {
   const { spec, blueprint, facts } = context
   const components = runnerComponents(blueprint)
   for (const component of components) {
@@ -19,7 +19,7 @@ export function planComponents(context: PlanContext, draft: PlanDraft): void {
     const observed = getOwn(facts.kubernetes?.components ?? {}, component.name)
     if (observed === componentDigest || keptComponent(context, component) !== undefined) continue
     // CNI pods restart node by node. After a backend change, pods on different nodes cannot connect until all have it.
-    const isNetwork = component.name === spec.network.cni.kind
+    const isNetwork = component.name === spec.network?.cni.kind
     const grantsAccess = component.name === ADMINS_COMPONENT
     const updated = `updated${isNetwork ? ', which may interrupt the pod network' : ''}; obsolete objects are pruned`
     draft.add({
@@ -30,13 +30,13 @@ export function planComponents(context: PlanContext, draft: PlanDraft): void {
         component,
         componentDigest,
         mirrors: sourceMirrors(spec),
-        kubernetesVersion: spec.kubernetes.version,
+        kubernetesVersion: kubernetesVersionOf(context),
       },
       after: [...initIds(draft), ...component.waitsFor.map((name) => `apply-component/${name}`)],
       impact: observed !== undefined || (grantsAccess && facts.kubernetes !== undefined) ? 'live' : 'nothing',
       summary: grantsAccess
         ? describeAdmins(spec)
-        : `${component.name} ${version(component)} ${observed === undefined ? 'installed' : updated}${isNetwork ? describeValues(spec.network.cni.values) : ''}`,
+        : `${component.name} ${version(component)} ${observed === undefined ? 'installed' : updated}${isNetwork ? describeValues(spec.network?.cni.values) : ''}`,
     })
   }
   const desired = new Set(components.map(({ name }) => name))
@@ -55,14 +55,21 @@ export function planComponents(context: PlanContext, draft: PlanDraft): void {
       })
 }
 
+/** The version that charts are rendered for. An imported cluster gets no component before it has been inspected. */
+export function kubernetesVersionOf({ spec, facts }: ClusterContext): string {
+  const version = (spec.kubernetes ?? facts.kubernetes)?.version
+  if (version === undefined) throw new Error(`the Kubernetes version of ${spec.name} is unknown`)
+  return version
+}
+
 /** Upgrading Slipway must not by itself restart anything, so a fix waits for the component's next change. */
-function keptComponent({ blueprint, facts }: PlanContext, current: Component): EarlierComponent | undefined {
+function keptComponent({ blueprint, facts }: ClusterContext, current: Component): EarlierComponent | undefined {
   const observed = getOwn(facts.kubernetes?.components ?? {}, current.name)
   if (observed === digest(current)) return undefined
   return blueprint.earlierComponents?.find(({ component }) => digest(component) === observed)
 }
 
-export function componentNotes(context: PlanContext): readonly string[] {
+export function componentNotes(context: ClusterContext): readonly string[] {
   const { blueprint } = context
   return [
     ...runnerComponents(blueprint).flatMap((component) => keptComponent(context, component)?.note ?? []),
@@ -71,7 +78,7 @@ export function componentNotes(context: PlanContext): readonly string[] {
 }
 
 /** The advisories that stop a cluster from being created. */
-export function checkAdvisories({ blueprint, facts }: PlanContext): readonly ProblemFields[] {
+export function checkAdvisories({ blueprint, facts }: ClusterContext): readonly ProblemFields[] {
   if (facts.kubernetes !== undefined || facts.apiSilent === true) return []
   return (blueprint.advisories ?? []).flatMap(({ code, what, remedy }) =>
     code === undefined ? [] : [{ code, what, remedy: `${remedy}.`, retry: 'never' } as const],
@@ -79,7 +86,7 @@ export function checkAdvisories({ blueprint, facts }: PlanContext): readonly Pro
 }
 
 /** Components that `apply-component` installs. The engine's own are installed by `install-engine`. */
-export function runnerComponents(blueprint: PlanContext['blueprint']): readonly Component[] {
+export function runnerComponents(blueprint: ClusterContext['blueprint']): readonly Component[] {
   const engine = new Set(blueprint.engine.install.map(({ name }) => name))
   return blueprint.components.filter(({ owner, name }) => owner === 'runner' && !engine.has(name))
 }

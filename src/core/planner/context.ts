@@ -3,14 +3,20 @@ import type { Facts, HostFacts, NodeFacts } from '../model/facts.ts'
 import type { Destruction } from '../model/plan.ts'
 import type { Step, StepFields } from '../model/step.ts'
 import type { SshTarget } from '../model/steps/host.ts'
-import type { ClusterSpec, Kubernetes, Machine } from '../spec/cluster-spec.ts'
+import type { ClusterSpec, BuiltSpec, Kubernetes, Machine } from '../spec/cluster-spec.ts'
 import { isInNoCluster } from '../model/membership.ts'
 
 /** The planner's input: the desired cluster, what the templates derive from it, and the observed state. */
-export interface PlanContext<K extends Kubernetes = Kubernetes> {
-  readonly spec: ClusterSpec & { readonly kubernetes: K }
+export interface ClusterContext<Spec extends ClusterSpec = ClusterSpec> {
+  readonly spec: Spec
   readonly blueprint: Blueprint
   readonly facts: Facts
+}
+
+/** The input for a cluster whose machines Slipway manages. */
+export interface PlanContext<K extends Kubernetes = Kubernetes> extends ClusterContext<
+  BuiltSpec & { readonly kubernetes: K }
+> {
   /** In spec order. */
   readonly machines: readonly MachineView[]
   /** Where the cluster is created if there is none. */

@@ -3,12 +3,12 @@ import { type Facts, type HostFacts, isOfCluster, type NodeFacts } from '../mode
 import { ownerMark } from '../model/owner-mark.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 import { infrastructures, providerOf } from '../providers/index.ts'
-import type { ClusterSpec, Machine } from '../spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../spec/cluster-spec.ts'
 import { getOwn, type LeavingMachine, type MachineView, type PlanContext } from './context.ts'
 import { byCodeUnit } from './draft.ts'
 import { isInAnotherCluster, isInNoCluster } from '../model/membership.ts'
 
-export function createPlanContext(spec: ClusterSpec, blueprint: Blueprint, facts: Facts): PlanContext {
+export function createPlanContext(spec: BuiltSpec, blueprint: Blueprint, facts: Facts): PlanContext {
   const machines = spec.machines.map((machine) => createView(spec, facts, machine))
   const leaving = leavingMachines(spec, facts)
   const known = new Set([...spec.machines, ...leaving].map(({ name }) => name))
@@ -31,7 +31,7 @@ export function deferRemovals(context: PlanContext): PlanContext {
   return { ...context, leaving: [], deferredRemovals: [...new Set(context.leaving.map(({ name }) => name))] }
 }
 
-function createView(spec: ClusterSpec, facts: Facts, machine: Machine): MachineView {
+function createView(spec: BuiltSpec, facts: Facts, machine: Machine): MachineView {
   const provider = providerOf(machine)
   const access = provider.access(spec, machine)
   const presence = provider.presence(facts, machine)
@@ -70,7 +70,7 @@ function withoutRecipe(host: HostFacts | undefined): HostFacts | undefined {
   return others
 }
 
-function leavingMachines(spec: ClusterSpec, facts: Facts): readonly LeavingMachine[] {
+function leavingMachines(spec: BuiltSpec, facts: Facts): readonly LeavingMachine[] {
   const desired = new Set(spec.machines.map(({ name }) => name))
   const nodes = facts.kubernetes?.nodes ?? {}
   const instances = infrastructures.flatMap((one) => one.removedInstances(spec, facts))

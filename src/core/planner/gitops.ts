@@ -3,14 +3,14 @@ import { digest } from '../canonical.ts'
 import { ADDON_NAMES } from '../catalog/catalog.ts'
 import type { Component } from '../model/component.ts'
 import { kindsWithRole, type StepId } from '../model/step.ts'
-import { isMember, type PlanContext } from './context.ts'
-import { runnerComponents, sourceMirrors } from './component.ts'
+import { type ClusterContext, isMember, type PlanContext } from './context.ts'
+import { kubernetesVersionOf, runnerComponents, sourceMirrors } from './component.ts'
 import type { PlanDraft } from './draft.ts'
 import { initIds } from './nodes.ts'
 import { describeValues } from '../values.ts'
 
 /** Registers the deploy key, installs the engine and points it at the repository. */
-export function planGitops(context: PlanContext, draft: PlanDraft): void {
+export function planGitops(context: ClusterContext, draft: PlanDraft, firstJoin: readonly StepId[] = []): void {
   const { spec, blueprint, facts } = context
   const { gitops } = spec
   if (gitops.engine === 'none') return
@@ -46,12 +46,12 @@ export function planGitops(context: PlanContext, draft: PlanDraft): void {
         components: install,
         componentsDigest,
         mirrors: sourceMirrors(spec),
-        kubernetesVersion: spec.kubernetes.version,
+        kubernetesVersion: kubernetesVersionOf(context),
       },
       after: [
         ...initIds(draft),
         ...runnerComponents(blueprint).map(({ name }) => `apply-component/${name}`),
-        ...firstWorkerJoin(context, draft),
+        ...firstJoin,
         ...draft.ids('uncordon-node'),
       ],
       impact: observed?.installedDigest === undefined ? 'nothing' : 'live',
@@ -87,19 +87,19 @@ export function planGitops(context: PlanContext, draft: PlanDraft): void {
 }
 
 /** The component that brings the engine with it, as Rancher brings Fleet. */
-function engineHost({ blueprint }: PlanContext): Component | undefined {
+function engineHost({ blueprint }: ClusterContext): Component | undefined {
   return blueprint.engine.install.find(({ name }) =>
     blueprint.components.some((other) => other.name === name && other.owner === 'runner'),
   )
 }
 
 /** The names of the components that bring the running engine and the desired one. A standalone engine has none. */
-export function engineHosts(context: PlanContext): Readonly<Record<'running' | 'desired', string | undefined>> {
+export function engineHosts(context: ClusterContext): Readonly<Record<'running' | 'desired', string | undefined>> {
   return { running: /^([a-z]+)-/.exec(context.facts.gitops?.version ?? '')?.[1], desired: engineHost(context)?.name }
 }
 
 /** While the only nodes are tainted control planes, the engine's pods need the first worker to join. */
-function firstWorkerJoin(context: PlanContext, draft: PlanDraft): readonly StepId[] {
+export function firstWorkerJoin(context: PlanContext, draft: PlanDraft): readonly StepId[] {
   const { machines } = context
   const workers = machines.filter(({ machine }) => machine.role === 'worker')
   if (workers.length === 0 || workers.some(isMember)) return []

@@ -15,7 +15,7 @@ import { createPlanContext, deferRemovals } from './create-context.ts'
 import { planDestruction } from './destroy.ts'
 import { PlanDraft } from './draft.ts'
 import { planFirewallClosing, whileAdmitting } from './firewall.ts'
-import { planGitops } from './gitops.ts'
+import { firstWorkerJoin, planGitops } from './gitops.ts'
 import { planHosts } from './host.ts'
 import { machineImpacts } from './impacts.ts'
 import { planLabels } from './labels.ts'
@@ -28,6 +28,8 @@ import { destructions, lateWorkerAddresses, planRebuilds, planRemovals } from '.
 import { planInitialUpdates } from './updates.ts'
 import { planUpgrades } from './upgrade.ts'
 import { planVolumeRetention, retentionLosses } from '../volumes/plan.ts'
+import { planImported } from './imported/plan.ts'
+import { checkNotImported } from './imported/preflight.ts'
 
 /**
  * Compares the spec with the facts and returns the steps that reconcile them. Empty facts ({@link noFacts}) give the
@@ -39,6 +41,9 @@ export function planCluster(
   blueprint: Blueprint,
   facts: Facts,
 ): { readonly plan?: Plan; readonly problems: readonly ProblemFields[] } {
+  if (spec.imported !== undefined) return planImported({ spec, blueprint, facts })
+  const imported = checkNotImported(spec, facts)
+  if (imported.length > 0) return { problems: imported }
   const observed = createPlanContext(spec, blueprint, facts)
   if (spec.lifecycle === 'destroy') return planDestruction(observed)
   const context = facts.apiSilent === true ? deferRemovals(observed) : observed
@@ -70,7 +75,7 @@ export function planCluster(
   planUpgrades(transition, draft)
   planJoins(context, draft)
   planLabels(context, draft)
-  planGitops(context, draft)
+  planGitops(context, draft, firstWorkerJoin(context, draft))
   planRemovals(context, draft, 'late')
   planFirewallClosing(context, transition, draft)
   distribution.planControlPlane(context, draft)

@@ -1,4 +1,4 @@
-import type { ClusterSpec } from '../spec/cluster-spec.ts'
+import type { BuiltSpec } from '../spec/cluster-spec.ts'
 import type { Check } from '../spec/draft.ts'
 import type { Subnet } from '../spec/ipv4.ts'
 import type { MachineBase } from '../spec/node-settings.ts'
@@ -25,8 +25,8 @@ export interface ProviderSpec<M extends Machine = Machine, D extends MachineDocu
   /** The machine's subnet, if the spec gives it. */
   subnet(machine: M): Subnet | undefined
   /** The name of the OS image that the machine is created from, if the spec gives it. */
-  imageName(spec: ClusterSpec, machine: M): string | undefined
-  identity(spec: ClusterSpec, machine: M): MachineIdentity
+  imageName(spec: BuiltSpec, machine: M): string | undefined
+  identity(spec: BuiltSpec, machine: M): MachineIdentity
 }
 
 /** A field that has no value for one machine of a range. */

@@ -3,7 +3,7 @@ import type { ProblemFields } from '../model/problem.ts'
 import type { StepFields, StepId } from '../model/step.ts'
 import type { Instance, LeavingMachine, MachineView, PlanContext, Presence } from '../planner/context.ts'
 import type { PlanDraft } from '../planner/draft.ts'
-import type { ClusterSpec, Machine } from '../spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../spec/cluster-spec.ts'
 import type { ProviderSpec } from './provider-spec.ts'
 
 /**
@@ -14,7 +14,7 @@ export interface Provider<M extends Machine = Machine> {
   /** Resolution and validation of the provider's part of the spec. */
   readonly spec: ProviderSpec
   /** How the runner reaches the machine. */
-  access(spec: ClusterSpec, machine: M): StepFields['await-host']
+  access(spec: BuiltSpec, machine: M): StepFields['await-host']
   /** The CIDR from which other nodes' firewalls admit the machine. */
   nodeNetwork(machine: M): string
   /** What the provider's machines have, and need, inside the operating system. */
@@ -45,7 +45,7 @@ export interface Infrastructure {
   /** Instances with this cluster's owner marker. */
   ownedInstances(context: PlanContext): readonly Instance[]
   /** Owned instances whose machine is no longer in the spec. */
-  removedInstances(spec: ClusterSpec, facts: Facts): readonly Instance[]
+  removedInstances(spec: BuiltSpec, facts: Facts): readonly Instance[]
   /** Preflight errors for one machine, of any provider. */
   checkMachine(context: PlanContext, view: MachineView): readonly ProblemFields[]
   /** Preflight errors that concern several machines. */

@@ -1,5 +1,5 @@
-// The registry of the providers' schemas and types. It is separate from `registry.ts` because `ClusterSpec` is built from
-// these types, and the providers' code depends on `ClusterSpec`.
+// The registry of the providers' schemas and types. It is separate from `registry.ts` because `BuiltSpec` is built from
+// these types, and the providers' code depends on `BuiltSpec`.
 import * as z from 'zod'
 import { type ExistingHost, hostSchema } from './existing-host/schema.ts'
 import { type ProxmoxProvider, proxmoxSchema, type VirtualMachine, vmSchema } from './proxmox/schema.ts'

@@ -10,12 +10,33 @@ import { endpoint, network } from './document/network.ts'
 import { access, backup, upgrades } from './document/operations.ts'
 import { storage } from './document/storage.ts'
 import { dnsLabel } from './notation.ts'
+import { imported } from './document/imported.ts'
 
-/**
- * The schema of `cluster.yaml`. Unknown fields are errors. `resolve.ts` converts a document to a `ClusterSpec`. The
- * JSON schema and the reference page are generated from this schema and its descriptions.
- */
-export const clusterDocument = (components: z.ZodType<ComponentSettings>) =>
+const lifecycle = z
+  .enum(['keep', 'destroy'])
+  .default('keep')
+  .describe(
+    'Merging `destroy` enables `/slipway destroy`. Deleting this file never destroys anything. An imported cluster is only forgotten, and keeps running.',
+  )
+
+const builtFields = (components: z.ZodType<ComponentSettings>) => ({
+  lifecycle,
+  kubernetes,
+  endpoint: endpoint.optional(),
+  network,
+  providers,
+  machines,
+  gitops,
+  components,
+  charts,
+  mirrors,
+  access,
+  storage,
+  backup,
+  upgrades,
+})
+
+const documentOf = <Fields extends z.ZodRawShape>(fields: Fields) =>
   z
     .strictObject({
       apiVersion: z.literal('slipway.dev/v1alpha1').describe('The version of this format.'),
@@ -26,28 +47,23 @@ export const clusterDocument = (components: z.ZodType<ComponentSettings>) =>
           ...ignoredMetadata,
         })
         .describe("The cluster's identity."),
-      spec: z
-        .strictObject({
-          lifecycle: z
-            .enum(['keep', 'destroy'])
-            .default('keep')
-            .describe('Merging `destroy` enables `/slipway destroy`. Deleting this file never destroys anything.'),
-          kubernetes,
-          endpoint: endpoint.optional(),
-          network,
-          providers,
-          machines,
-          gitops,
-          components,
-          charts,
-          mirrors,
-          access,
-          storage,
-          backup,
-          upgrades,
-        })
-        .describe('The desired state of the cluster.'),
+      spec: z.strictObject(fields).describe('The desired state of the cluster.'),
     })
     .describe('A Kubernetes cluster managed by Slipway.')
 
+/**
+ * The schema of `cluster.yaml` for a cluster that Slipway builds. Unknown fields are errors. `resolve.ts` converts a
+ * document to a `BuiltSpec`.
+ */
+export const clusterDocument = (components: z.ZodType<ComponentSettings>) => documentOf(builtFields(components))
+
+/** The schema of a file that has `spec.imported`. */
+export const importedDocument = (components: z.ZodType<ComponentSettings>) =>
+  documentOf({ lifecycle, imported, gitops, components, charts, mirrors, storage, backup })
+
+/** The fields of both. The JSON schema and the reference page are generated from it and its descriptions. */
+export const anyClusterDocument = (components: z.ZodType<ComponentSettings>) =>
+  documentOf({ ...builtFields(components), imported: imported.optional() })
+
 export type ClusterDocument = z.output<ReturnType<typeof clusterDocument>>
+export type ImportedDocument = z.output<ReturnType<typeof importedDocument>>

@@ -17,7 +17,33 @@ export type * from './node-settings.ts'
  * A parsed and validated cluster file: ranges are expanded, defaults applied, units converted and references checked.
  * All code downstream of the parser reads this form. It is hashed and stored, so its field names must not change.
  */
-export interface ClusterSpec {
+export type ClusterSpec = BuiltSpec | ImportedSpec
+
+/** A cluster whose machines and Kubernetes Slipway manages. */
+export interface BuiltSpec extends CommonSpec {
+  readonly imported?: undefined
+  readonly kubernetes: Kubernetes
+  readonly endpoint: Endpoint
+  readonly network: Network
+}
+
+/**
+ * A cluster that Slipway reaches only through a kubeconfig. It has no distribution, endpoint or network, so code that
+ * needs one does not compile until it has handled this case.
+ */
+export interface ImportedSpec extends CommonSpec {
+  readonly imported: {
+    /** The name under which `runner.yaml` lists the kubeconfig. */
+    readonly connection: string
+    /** `sha256:` and the digest of the CA certificate, in lowercase hexadecimal. */
+    readonly caFingerprint: string
+  }
+  readonly kubernetes?: undefined
+  readonly endpoint?: undefined
+  readonly network?: undefined
+}
+
+interface CommonSpec {
   /** A DNS label, equal to the directory name under `clusters/`. */
   readonly name: string
   /** The repository that contains the file and owns the machines. `gitops.repository` may be a different one. */
@@ -25,11 +51,8 @@ export interface ClusterSpec {
   readonly lifecycle: 'keep' | 'destroy'
   /** Settings that upstream would reject or misapply. They become advisories, because a running cluster may have them. */
   readonly incompatible?: readonly Incompatibility[]
-  readonly kubernetes: Kubernetes
-  readonly endpoint: Endpoint
-  readonly network: Network
   readonly providers: Readonly<Record<string, Provider>>
-  /** Control controlPlanes first, then workers, each in file order. */
+  /** Control planes first, then workers, each in file order. An imported cluster has none. */
   readonly machines: readonly Machine[]
   readonly gitops: Gitops
   readonly components: ComponentSettings
@@ -150,8 +173,10 @@ export interface Calico {
 export type EngineName = 'flux' | 'argocd' | 'fleet'
 
 export interface Gitops {
-  /** With `none`, the other fields hold defaults that nothing acts on. */
+  /** The engine that Slipway installs and manages. With `none`, the other fields hold defaults that nothing acts on. */
   readonly engine: EngineName | 'none'
+  /** The user's own engine. `engine` is then `none`, so that code which does not know this field leaves it alone. */
+  readonly existing?: ExistingEngine
   readonly version: string
   /** The repository that the engine syncs. Its URL has the form `ssh://git@host[:port]/owner/repo.git`. */
   readonly repository: Repository
@@ -169,6 +194,20 @@ export interface Gitops {
     readonly domain?: string | undefined
     readonly interval?: string | undefined
   }
+}
+
+/** An engine that an imported cluster already runs. Slipway never installs over, upgrades or repoints it. */
+export interface ExistingEngine {
+  readonly engine: EngineName
+  /** The namespace and name of the root Kustomization, Application or GitRepo. */
+  readonly namespace: string
+  readonly name: string
+  /** The name of Flux's GitRepository. */
+  readonly source: string
+  /** The directories that the root object syncs. `.` is the repository's root. */
+  readonly paths: readonly string[]
+  /** The Secret that Flux's root Kustomization decrypts with. */
+  readonly decryptionSecret?: string
 }
 
 export interface Repository {

@@ -98,6 +98,7 @@ function* overlapping(claims: readonly Claim[]): Generator<readonly [first: Clai
 }
 
 function claimsOf(spec: ClusterSpec, at: number): readonly Claim[] {
+  if (spec.imported !== undefined) return []
   const networks = [...new Set(Object.values(spec.providers).map(({ connection }) => connection))].map(
     (connection) => ['address', connection] as const,
   )

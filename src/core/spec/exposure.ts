@@ -16,9 +16,9 @@ import {
 export function loadBalancerProvider(
   spec: Pick<ClusterSpec, 'kubernetes' | 'network' | 'components'>,
 ): 'metallb' | 'cilium' | 'servicelb' | undefined {
-  const { cni } = spec.network
+  const cni = spec.network?.cni
   if (spec.components.metallb !== undefined) return 'metallb'
-  if (cni.kind === 'cilium' && cni.loadBalancer !== undefined) return 'cilium'
+  if (cni?.kind === 'cilium' && cni.loadBalancer !== undefined) return 'cilium'
   return isBundled(spec, 'servicelb') ? 'servicelb' : undefined
 }
 
@@ -27,10 +27,10 @@ export function servicePool({
   network,
   components,
 }: Pick<ClusterSpec, 'network' | 'components'>): readonly AddressRange[] {
-  const { cni } = network
+  const cni = network?.cni
   if (components.metallb !== undefined)
     return components.metallb.addresses.map(parseRange).filter((range) => range !== undefined)
-  return cni.kind === 'cilium' ? (cni.loadBalancer?.addresses ?? []) : []
+  return cni?.kind === 'cilium' ? (cni.loadBalancer?.addresses ?? []) : []
 }
 
 /** The ranges that the load balancer may assign from. */

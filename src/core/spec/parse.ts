@@ -1,16 +1,18 @@
+import type * as z from 'zod'
 import { DEFAULT_KUBERNETES } from '../catalog/catalog.ts'
 import { placeholderDistribution } from '../distributions/schemas.ts'
 import { valueAt } from '../json.ts'
 import { placeholderMachine, placeholderProviderFields } from '../providers/schemas.ts'
 import type { FileProblem } from '../model/problem.ts'
-import { checks } from './check/index.ts'
-import { type ClusterDocument, clusterDocument } from './cluster-document.ts'
+import { withoutHostFields } from './check/imported.ts'
+import { checks, importedChecks } from './check/index.ts'
+import { anyClusterDocument, clusterDocument, importedDocument } from './cluster-document.ts'
 import type { ClusterSpec } from './cluster-spec.ts'
 import type { ComponentRegistry } from './component-registry.ts'
-import type { Assumed, Check } from './draft.ts'
-import { resolve, type SpecContext } from './resolve.ts'
+import type { Assumed, Check, CommonDraft } from './draft.ts'
+import { resolve, resolveImported, type SpecContext } from './resolve.ts'
 import { closestChoice, flatten, type FlatIssue, documentProblems, errorMap } from './schema-problem.ts'
-import { type Path, readSource } from './source-text.ts'
+import { type Path, readSource, type SourceText } from './source-text.ts'
 
 /** The maximum number of problems reported for one file. The rest are only counted. */
 export const MAX_PROBLEMS = 100
@@ -41,15 +43,20 @@ interface ParseResult {
 export type SpecParser = (text: string, file: string, context: SpecContext) => ParseResult
 
 interface Rules {
-  readonly schema: ReturnType<typeof clusterDocument>
-  readonly checks: readonly Check[]
+  readonly spellings: z.ZodType
+  readonly built: { readonly schema: ReturnType<typeof clusterDocument>; readonly checks: readonly Check[] }
+  readonly imported: {
+    readonly schema: ReturnType<typeof importedDocument>
+    readonly checks: readonly Check<CommonDraft>[]
+  }
 }
 
 /** Creates a parser that accepts the given components. */
 export function createSpecParser(components: ComponentRegistry): SpecParser {
   const rules = {
-    schema: clusterDocument(components.schema),
-    checks: checks(components.check),
+    spellings: anyClusterDocument(components.schema),
+    built: { schema: clusterDocument(components.schema), checks: checks(components.check) },
+    imported: { schema: importedDocument(components.schema), checks: importedChecks(components.check) },
   }
   const cache = new Map<string, ParseResult>()
   return (text, file, context) => {
@@ -64,24 +71,48 @@ export function createSpecParser(components: ComponentRegistry): SpecParser {
 }
 
 function parse(rules: Rules, text: string, file: string, context: SpecContext): ParseResult {
-  const read = readSource(text, file, rules.schema)
+  const read = readSource(text, file, rules.spellings)
   if (!('source' in read)) return { problems: read.problems }
   const { source } = read
-  const { document, issues, origins, assumed } = parseLeniently(rules, source.value)
-  const problems = [...documentProblems(issues, source)]
-  if (document === undefined) return { problems: sortProblems(problems) }
+  const { spec, problems: found } =
+    valueAt(source.value, 'spec', 'imported') === undefined
+      ? parseBuilt(rules.built, source, context)
+      : parseImported(rules.imported, source, context)
+  const problems = sortProblems(found.filter(({ code }) => context.applied !== true || !LATER_CHECKS.has(code)))
+  if (spec === undefined || !found.every(({ code }) => isTolerated(code, context))) return { problems }
+  if (problems.length === 0) return { spec, problems }
+  const incompatible = problems.map(({ code, what, remedy = '', line, column }) => {
+    return { code, what, remedy: remedy.replace(/\.$/, ''), line, column }
+  })
+  return { spec: { ...spec, incompatible }, problems: [] }
+}
+
+function isTolerated(code: string, { applied }: SpecContext): boolean {
+  return (applied === true ? LATER_CHECKS : ADVISORY_CHECKS).has(code)
+}
+
+function parseBuilt(rules: Rules['built'], source: SourceText, context: SpecContext): ParseResult {
+  const { document: data, issues, origins, assumed } = parseLeniently(rules.schema, source.value)
+  const problems = documentProblems(issues, source)
+  if (data === undefined) return { problems }
+  const document = assumed.has('machines') ? { ...data, spec: { ...data.spec, machines: [] } } : data
   const resolved = resolve(document, context, source, origins)
   const dropped = assumed.has('machines') || origins.length !== machineCount(source.value)
   const draft = { ...resolved.draft, complete: resolved.draft.complete && !dropped, assumed }
-  problems.push(...resolved.problems)
-  const applies = ({ code }: FileProblem): boolean => context.applied !== true || !LATER_CHECKS.has(code)
-  for (const check of rules.checks) problems.push(...check(draft).filter(applies))
-  if (problems.length === 0) return { spec: draft.spec, problems }
-  if (!problems.every(({ code }) => ADVISORY_CHECKS.has(code))) return { problems: sortProblems(problems) }
-  const incompatible = sortProblems(problems).map(({ code, what, remedy = '', line, column }) => {
-    return { code, what, remedy: remedy.replace(/\.$/, ''), line, column }
-  })
-  return { spec: { ...draft.spec, incompatible }, problems: [] }
+  return {
+    spec: draft.spec,
+    problems: [...problems, ...resolved.problems, ...rules.checks.flatMap((check) => check(draft))],
+  }
+}
+
+function parseImported(rules: Rules['imported'], source: SourceText, context: SpecContext): ParseResult {
+  const rest = withoutHostFields(source)
+  const { document, issues, assumed } = parseLeniently(rules.schema, rest.value)
+  const problems = [...rest.problems, ...documentProblems(issues, source)]
+  if (document === undefined) return { problems }
+  // The machines are unknown, so no check may rely on their number.
+  const draft = { spec: resolveImported(document, context, source), source, complete: false, assumed }
+  return { spec: draft.spec, problems: [...problems, ...rules.checks.flatMap((check) => check(draft))] }
 }
 
 /** Placeholders for required sections that are invalid, so that the other sections can still be checked. */
@@ -98,11 +129,12 @@ const PLACEHOLDERS: readonly { readonly path: Path; readonly value: unknown; rea
   { path: ['spec', 'network'], value: { cni: { kind: 'flannel' } }, part: 'cni' },
   // The schema requires one machine. The placeholder is removed before the checks run.
   { path: ['spec', 'machines'], value: [placeholderMachine], part: 'machines' },
+  { path: ['spec', 'imported'], value: { connection: 'assumed', caFingerprint: `sha256:${'0'.repeat(64)}` } },
   { path: ['spec', 'gitops'], value: { engine: 'flux' }, part: 'gitops' },
 ]
 
-interface Lenient {
-  readonly document: ClusterDocument | undefined
+interface Lenient<Document> {
+  readonly document: Document | undefined
   readonly issues: readonly FlatIssue[]
   readonly origins: readonly number[]
   readonly assumed: ReadonlySet<Assumed>
@@ -112,7 +144,7 @@ interface Lenient {
  * Returns the document and the file's schema issues. Invalid parts are removed from the document, so that one typo does
  * not hide other problems. The document is `undefined` if too little remains.
  */
-function parseLeniently({ schema }: Rules, value: unknown): Lenient {
+function parseLeniently<Document>(schema: z.ZodType<Document>, value: unknown): Lenient<Document> {
   const rest = structuredClone(value)
   const origins = Array.from({ length: machineCount(value) }, (_, i) => i)
   const assumed = new Set<Assumed>()
@@ -120,11 +152,7 @@ function parseLeniently({ schema }: Rules, value: unknown): Lenient {
   let first: readonly FlatIssue[] | undefined
   for (let round = 0; round < MAX_ROUNDS; round += 1) {
     const result = schema.safeParse(rest, { error: errorMap })
-    if (result.success) {
-      const { data } = result
-      const document = assumed.has('machines') ? { ...data, spec: { ...data.spec, machines: [] } } : data
-      return { document, issues: first ?? misspelled, origins, assumed }
-    }
+    if (result.success) return { document: result.data, issues: first ?? misspelled, origins, assumed }
     const issues = flatten(result.error.issues)
     const corrected = first === undefined ? issues.filter((issue) => correctChoice(rest, issue)) : []
     misspelled.push(...corrected)

@@ -1,11 +1,11 @@
-import { type Addon, addonRelease, defaultAddonRelease, minorOf } from '../catalog/catalog.ts'
+import { type Addon, addonRelease, DEFAULT_KUBERNETES, defaultAddonRelease, minorOf } from '../catalog/catalog.ts'
 import type { DistributionSpec } from '../distributions/distribution-spec.ts'
 import { distributions } from '../distributions/index.ts'
 import { valueAt } from '../json.ts'
 import { providerOf, providers } from '../providers/index.ts'
 import { DEFAULT_KEY_TYPE } from '../rotation/key-type.ts'
 import type { FileProblem } from '../model/problem.ts'
-import type { ClusterDocument } from './cluster-document.ts'
+import type { ClusterDocument, ImportedDocument } from './cluster-document.ts'
 import type * as spec from './cluster-spec.ts'
 import { DRAIN_TIMEOUT } from './document/operations.ts'
 import type { ProviderSpec } from '../providers/provider-spec.ts'
@@ -25,7 +25,7 @@ export interface SpecContext {
 }
 
 /**
- * Converts a document to a `ClusterSpec`. A version or reference that cannot be resolved is left as written, for the
+ * Converts a document to a `BuiltSpec`. A version or reference that cannot be resolved is left as written, for the
  * checks to report. Only entries that cannot be expanded into machines are reported here.
  * @param origins - The index in the file of each machine entry. Invalid entries have already been removed.
  */
@@ -54,7 +54,7 @@ export function resolve(
   ]
   const distribution: DistributionSpec = distributions[input.kubernetes.distribution].spec
   const kubernetes = distribution.resolve(withImpliedFirewall(input))
-  const resolved: spec.ClusterSpec = {
+  const resolved: spec.BuiltSpec = {
     name: metadata.name,
     repository: context.repository,
     lifecycle: input.lifecycle,
@@ -102,6 +102,48 @@ export function resolve(
   }
 }
 
+/** Converts the document of an imported cluster. */
+export function resolveImported(
+  { spec: input, metadata: { name } }: ImportedDocument,
+  context: SpecContext,
+  source: SourceText,
+): spec.ImportedSpec {
+  const gitops = resolveGitops(input.gitops, name, context, DEFAULT_KUBERNETES, source)
+  const { engine, existing, version } = input.gitops.engine === 'none' ? {} : input.gitops
+  const isManaged = engine !== undefined && existing === undefined
+  return {
+    name,
+    repository: context.repository,
+    lifecycle: input.lifecycle,
+    imported: input.imported,
+    providers: {},
+    machines: [],
+    gitops:
+      engine === undefined || existing === undefined
+        ? gitops
+        : {
+            ...resolveGitops({ engine: 'none' }, name, context, DEFAULT_KUBERNETES, source),
+            repository: gitops.repository,
+            ...(gitops.postBuild && { postBuild: gitops.postBuild }),
+            existing: {
+              engine,
+              namespace: existing.namespace,
+              name: existing.name,
+              source: existing.source ?? existing.name,
+              paths: existing.paths,
+              ...(existing.decryptionSecret !== undefined && { decryptionSecret: existing.decryptionSecret }),
+            },
+          },
+    components: input.components,
+    ...(input.charts && { charts: input.charts }),
+    mirrors: input.mirrors,
+    upgrades: { parallel: 1, drainTimeoutSeconds: durationSeconds(DRAIN_TIMEOUT) },
+    ...(input.storage && { storage: input.storage }),
+    ...(input.backup?.volumes === undefined ? {} : { volumeBackup: input.backup.volumes }),
+    floatingVersions: isManaged ? floatingOf({ engine: version }) : {},
+  }
+}
+
 /** The index of the entry that brings the total above {@link MAX_MACHINES}. */
 function firstEntryOverLimit(entries: ClusterDocument['spec']['machines']): number | undefined {
   let machines = 0
@@ -125,11 +167,14 @@ function tooManyMachines(source: SourceText, path: Path): FileProblem {
 }
 
 function floatingVersions({ kubernetes, network, gitops }: ClusterDocument['spec']): spec.FloatingVersions {
-  const written = {
+  return floatingOf({
     kubernetes: kubernetes.version,
     cni: network.cni.version,
     engine: gitops.engine === 'none' ? undefined : gitops.version,
-  }
+  })
+}
+
+function floatingOf(written: Readonly<Record<string, string | undefined>>): spec.FloatingVersions {
   return Object.fromEntries(
     Object.entries(written).flatMap(([part, version]): [string, spec.Floating][] => {
       if (version === undefined) return [[part, 'minor']]
@@ -162,7 +207,7 @@ function withImpliedFirewall({ kubernetes, access }: ClusterDocument['spec']): C
   return restrictsSsh ? { ...kubernetes, firewall: kubernetes.firewall ?? 'managed' } : kubernetes
 }
 
-function resolveAccess(input: ClusterDocument['spec']['access']): Pick<spec.ClusterSpec, 'access'> {
+function resolveAccess(input: ClusterDocument['spec']['access']): Pick<spec.BuiltSpec, 'access'> {
   if (input === undefined || (input.sshFrom.length + input.admins.length === 0 && input.oidc === undefined)) return {}
   const { sshFrom, oidc, admins } = input
   return {
@@ -170,7 +215,7 @@ function resolveAccess(input: ClusterDocument['spec']['access']): Pick<spec.Clus
   }
 }
 
-function resolveBackup(input: ClusterDocument['spec']['backup']): Pick<spec.ClusterSpec, 'backup'> {
+function resolveBackup(input: ClusterDocument['spec']['backup']): Pick<spec.BuiltSpec, 'backup'> {
   if (input?.etcd === undefined) return {}
   const { schedule, keep, recipients, s3 } = input.etcd
   return { backup: { etcd: { schedule, keep, recipients, ...(s3 === undefined ? {} : { s3 }) } } }

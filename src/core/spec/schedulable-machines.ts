@@ -1,7 +1,13 @@
 import { taintsOf } from '../hosts/scheduling.ts'
-import type { ClusterSpec, Machine } from './cluster-spec.ts'
+import type { Kubernetes, ClusterSpec, Machine } from './cluster-spec.ts'
 
-/** The machines that accept pods without tolerations. */
-export function schedulableMachines(spec: Pick<ClusterSpec, 'kubernetes' | 'machines'>): readonly Machine[] {
-  return spec.machines.filter((machine) => taintsOf(spec, machine).every(({ effect }) => effect === 'PreferNoSchedule'))
+/** The machines that accept pods without tolerations. Those of an imported cluster are unknown. */
+export function schedulableMachines({
+  kubernetes,
+  machines,
+}: { readonly kubernetes?: Kubernetes | undefined } & Pick<ClusterSpec, 'machines'>): readonly Machine[] {
+  if (kubernetes === undefined) return []
+  return machines.filter((machine) =>
+    taintsOf({ kubernetes, machines }, machine).every(({ effect }) => effect === 'PreferNoSchedule'),
+  )
 }

@@ -2,11 +2,11 @@ import { canonical, digest } from '../canonical.ts'
 import type { Destruction } from '../model/plan.ts'
 import { classesOf } from '../storage-class.ts'
 import { desiredRetention, weakenings } from './retention.ts'
-import { getOwn, type PlanContext } from '../planner/context.ts'
+import { type ClusterContext, getOwn, type PlanContext } from '../planner/context.ts'
 import type { PlanDraft } from '../planner/draft.ts'
 import { initIds } from '../planner/nodes.ts'
 
-export function planVolumeRetention({ spec, facts }: PlanContext, draft: PlanDraft): void {
+export function planVolumeRetention({ spec, facts }: ClusterContext, draft: PlanDraft): void {
   const desired = desiredRetention(spec)
   const current = facts.kubernetes?.volumes?.retention
   if (canonical(desired ?? null) === canonical(current ?? null)) return
@@ -26,7 +26,10 @@ export function planVolumeRetention({ spec, facts }: PlanContext, draft: PlanDra
 }
 
 /** The changes that need deletion approval although no step deletes anything. */
-export function retentionLosses({ spec, facts, leaving }: PlanContext, draft: PlanDraft): readonly Destruction[] {
+export function retentionLosses(
+  { spec, facts, leaving = [] }: ClusterContext & Partial<Pick<PlanContext, 'leaving'>>,
+  draft: PlanDraft,
+): readonly Destruction[] {
   const { retention: current, retainedByNode = {} } = facts.kubernetes?.volumes ?? {}
   const desired = desiredRetention(spec)
   const weaker = draft.ids('set-volume-retention').length === 0 ? [] : weakenings(current, desired)
@@ -52,7 +55,7 @@ export function retentionLosses({ spec, facts, leaving }: PlanContext, draft: Pl
 }
 
 /** Asks for a decision in every plan of a running cluster that has volumes, or a storage class from its spec. */
-export function retentionNotes({ spec, facts, blueprint }: PlanContext): readonly string[] {
+export function retentionNotes({ spec, facts, blueprint }: ClusterContext): readonly string[] {
   const { kubernetes } = facts
   if (spec.storage !== undefined || kubernetes === undefined || kubernetes.volumes?.retention !== undefined) return []
   if (kubernetes.volumes === undefined && classesOf(blueprint.components).length === 0) return []

@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import type { Component } from '../../../src/core/model/component.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { helmValues } from '../../../src/core/spec/document/values.ts'
 import { valuesOf, withValues } from '../../../src/core/values.ts'
 import type { ComponentDefinition } from '../shared/definition.ts'
@@ -30,9 +30,6 @@ export function withValuesSetting(definition: ComponentDefinition): ComponentDef
 }
 
 /** Merges `network.cni.values` into the CNI itself, and not into its CRDs or companions. */
-export function withCniValues(
-  { network: { cni } }: ClusterSpec,
-  components: readonly Component[],
-): readonly Component[] {
+export function withCniValues({ network: { cni } }: BuiltSpec, components: readonly Component[]): readonly Component[] {
   return components.map((component) => (component.name === cni.kind ? withValues(component, cni.values) : component))
 }

@@ -3,7 +3,7 @@ import { mirrored } from '../../../src/core/mirror.ts'
 import type { Component } from '../../../src/core/model/component.ts'
 import type { FileProblem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { type Draft, problemAt } from '../../../src/core/spec/draft.ts'
+import { type CommonDraft, problemAt } from '../../../src/core/spec/draft.ts'
 
 type Charts = NonNullable<ClusterSpec['charts']>
 
@@ -53,7 +53,7 @@ function sortCharts(charts: Charts) {
 const RESERVED = new Set(['apps', 'secrets', 'namespaces', 'slipway', 'flux-system', 'fleet', 'fleet-crd', 'argocd'])
 
 /** @param builtIn - The cluster's other components, except the user's manifests. */
-export function checkUserCharts(draft: Draft, builtIn: readonly Component[]): readonly FileProblem[] {
+export function checkUserCharts(draft: CommonDraft, builtIn: readonly Component[]): readonly FileProblem[] {
   const { charts = {} } = draft.spec
   const names = builtIn.map(({ name }) => name)
   // An entry with a schema error is missing from the spec, and is still a valid dependency.

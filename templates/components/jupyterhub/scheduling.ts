@@ -62,6 +62,7 @@ export function schedulingAdvisories(spec: ClusterSpec, settings: Settings): rea
 
 /** Narrows the machines down as the scheduler does, and names the first condition that none meets. */
 function missingMachine(spec: ClusterSpec, settings: Settings, pod: PodRequests): string | undefined {
+  if (spec.imported !== undefined) return undefined
   const { gpus = 0 } = pod
   const slices = spec.components['gpu-operator']?.timeSlicing
   const gpusOf = (machine: Machine) => (machine.gpus === undefined ? 0 : (allocatableGpus(machine, slices) ?? Infinity))

@@ -1,14 +1,14 @@
 import { minorOf } from '../../../src/core/catalog/catalog.ts'
 import { environmentOf } from '../../../src/core/distributions/index.ts'
 import type { Component } from '../../../src/core/model/component.ts'
-import type { Calico, ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { Calico, BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 
 const REPOSITORY = 'https://docs.tigera.io/calico/charts'
 /** The operator chart of these minors contains the CRDs. Later ones have a chart of their own for them. */
 const BUNDLED_CRDS = new Set(['3.30', '3.31'])
 
 /** Calico's CRDs and the Tigera operator, which runs Calico in `calico-system`. */
-export function calico(spec: ClusterSpec, cni: Calico): readonly Component[] {
+export function calico(spec: BuiltSpec, cni: Calico): readonly Component[] {
   const chart = (name: string, chartName: string, values: Values, waitsFor: readonly string[]): Component => ({
     name,
     namespace: 'tigera-operator',
@@ -26,7 +26,7 @@ export function calico(spec: ClusterSpec, cni: Calico): readonly Component[] {
 type Values = Readonly<Record<string, unknown>>
 
 /** @see https://docs.tigera.io/calico/latest/reference/installation/api */
-function operatorValues(spec: ClusterSpec, { encapsulation, mtu }: Calico): Values {
+function operatorValues(spec: BuiltSpec, { encapsulation, mtu }: Calico): Values {
   return {
     installation: {
       controlPlaneReplicas: spec.machines.length > 1 ? 2 : 1,

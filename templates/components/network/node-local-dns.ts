@@ -2,7 +2,7 @@ import { digest } from '../../../src/core/canonical.ts'
 import { environmentOf } from '../../../src/core/distributions/index.ts'
 import { NODE_LOCAL_DNS } from '../../../src/core/kubelet.ts'
 import type { Component, KubeObject } from '../../../src/core/model/component.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { formatAddress, parseSubnet, rangeOf } from '../../../src/core/spec/ipv4.ts'
 
 const NAME = 'node-local-dns'
@@ -22,7 +22,7 @@ const DNS_PORTS = [
  * it at once and fall back to CoreDNS when it is removed.
  * @see https://kubernetes.io/docs/tasks/administer-cluster/nodelocaldns/
  */
-export function nodeLocalDns(spec: ClusterSpec): readonly Component[] {
+export function nodeLocalDns(spec: BuiltSpec): readonly Component[] {
   if (spec.kubernetes.nodeLocalDns !== true) return []
   const service = dnsServiceAddress(spec)
   const isIpvs = environmentOf(spec).proxyMode === 'ipvs'
@@ -66,7 +66,7 @@ function component(name: string, objects: readonly KubeObject[], waitsFor: reado
 }
 
 /** kubeadm and K3s both give the DNS Service the tenth address of the Service CIDR. */
-function dnsServiceAddress({ network }: ClusterSpec): string {
+function dnsServiceAddress({ network }: BuiltSpec): string {
   const subnet = parseSubnet(network.services)
   if (subnet === undefined) throw new TypeError(`${network.services} is not a CIDR`)
   return formatAddress(rangeOf(subnet).first + 10)

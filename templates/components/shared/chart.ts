@@ -27,7 +27,9 @@ export function chartVersion({ version: pinned }: Chart, requested: string | und
 }
 
 export function minimumVersion(chart: Chart, { kubernetes }: Pick<ClusterSpec, 'kubernetes'>): string {
-  return chart.minimumOnKubernetes?.[minorOf(kubernetes.version)] ?? chart.minimum ?? firstOfSeries(chart.version)
+  return (
+    chart.minimumOnKubernetes?.[minorOf(kubernetes?.version ?? '')] ?? chart.minimum ?? firstOfSeries(chart.version)
+  )
 }
 
 /** Reports a version below the chart's minimum, or in a newer series than the pinned one. */

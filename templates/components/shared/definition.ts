@@ -4,7 +4,7 @@ import type { Component } from '../../../src/core/model/component.ts'
 import type { FileProblem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { ComponentSettings } from '../../../src/core/spec/component-settings.ts'
-import { type Draft, problemAt } from '../../../src/core/spec/draft.ts'
+import { type CommonDraft, problemAt } from '../../../src/core/spec/draft.ts'
 import type { Path } from '../../../src/core/spec/source-text.ts'
 import type { Chart } from './chart.ts'
 
@@ -24,7 +24,7 @@ export interface ComponentDefinition<Settings = unknown> {
   storageClasses?(settings: Settings): readonly DeclaredStorageClass[]
   loadBalancerService?(spec: ClusterSpec, settings: Settings): LoadBalancerService | undefined
   /** Unlike `validate`, this also runs if the spec's CNI section is invalid. */
-  validateKubernetesVersion?(draft: Draft, settings: Settings): readonly FileProblem[]
+  validateKubernetesVersion?(draft: CommonDraft, settings: Settings): readonly FileProblem[]
   validate?(context: ValidationContext, settings: Settings): readonly FileProblem[]
   /** Checks that an earlier release did not make. They must not block a cluster that already runs. */
   advise?(spec: ClusterSpec, settings: Settings, components: readonly Component[]): readonly Advisory[]
@@ -63,7 +63,7 @@ export interface LoadBalancerService {
 }
 
 /** The spec under validation, and what all of its components declare. */
-export interface ValidationContext extends Draft {
+export interface ValidationContext extends CommonDraft {
   readonly hostNames: readonly DeclaredHostName[]
   readonly hasDefaultStorageClass: boolean
 }
@@ -75,7 +75,7 @@ export function at(...path: Path): Path {
 
 /** A `compat.components` problem, reported at the field's key unless `position` says otherwise. */
 export function incompatible(
-  draft: Draft,
+  draft: CommonDraft,
   path: Path,
   what: string,
   remedy: string,

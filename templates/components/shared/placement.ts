@@ -53,7 +53,7 @@ export function amountOf(resource: keyof Requests, { [resource]: quantity = '' }
  * The spec does not give the size of an existing host, which is assumed to suffice.
  */
 export function canHold({ kubernetes }: ClusterSpec, machine: Machine, requests: Requests): boolean {
-  if (!('cores' in machine)) return true
+  if (kubernetes === undefined || !('cores' in machine)) return true
   const reserved = reservationOf(kubernetes.kubelet, machine)
   const capacity = { cpu: machine.cores * 1_000, memory: machine.memoryMiB * 1024 ** 2 }
   return (['cpu', 'memory'] as const).every(

@@ -13,11 +13,11 @@ export const SELF_SIGNED = 'self-signed'
 /** What serves the host names of components: an ingress class or the shared Gateway. `undefined` if nothing does. */
 export function ingressProvider(spec: ClusterSpec): { readonly ingress: 'traefik' | 'cilium' } | 'gateway' | undefined {
   const { ingress, traefik, gateway } = spec.components
-  const { cni } = spec.network
+  const cni = spec.network?.cni
   if (ingress !== undefined) return ingress.class === 'gateway' ? 'gateway' : { ingress: ingress.class }
   if (gateway !== undefined) return 'gateway'
   if (traefik !== undefined || isBundled(spec, 'traefik')) return { ingress: 'traefik' }
-  return cni.kind === 'cilium' && cni.ingress ? { ingress: 'cilium' } : undefined
+  return cni?.kind === 'cilium' && cni.ingress ? { ingress: 'cilium' } : undefined
 }
 
 /** A host name under `ingress.domain`, if the spec has one. */

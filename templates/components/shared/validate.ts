@@ -1,7 +1,7 @@
 import { distributionOf, isBundled } from '../../../src/core/distributions/index.ts'
 import type { FileProblem } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { type Draft, problemAt } from '../../../src/core/spec/draft.ts'
+import { type CommonDraft, problemAt } from '../../../src/core/spec/draft.ts'
 import { loadBalancerProvider, assignablePool } from '../../../src/core/spec/exposure.ts'
 import { numbersOf, parseAddress, within } from '../../../src/core/spec/ipv4.ts'
 import { chartVersion, minimumVersion } from './chart.ts'
@@ -18,7 +18,10 @@ import { ingressProvider } from './routing.ts'
 import { checkArgocdDomain } from '../framework/argocd-route.ts'
 
 /** Runs the rules that span components, then each component's own. */
-export function validateComponents(definitions: readonly ComponentDefinition[], draft: Draft): readonly FileProblem[] {
+export function validateComponents(
+  definitions: readonly ComponentDefinition[],
+  draft: CommonDraft,
+): readonly FileProblem[] {
   // The rules depend on what the distribution bundles, and all but the version check depend on the CNI.
   if (draft.assumed.has('kubernetes')) return []
   const { spec } = draft
@@ -39,7 +42,9 @@ export function validateComponents(definitions: readonly ComponentDefinition[], 
   const context: ValidationContext = {
     ...draft,
     hostNames: collect<DeclaredHostName>((definition, settings) => declaredHostName(spec, definition, settings)),
-    hasDefaultStorageClass: isBundled(spec, 'local-storage') || classes.some((entry) => entry.default),
+    // An imported cluster may have its own.
+    hasDefaultStorageClass:
+      spec.imported !== undefined || isBundled(spec, 'local-storage') || classes.some((entry) => entry.default),
   }
   return [
     ...versionProblems,
@@ -64,7 +69,7 @@ function declaredHostName(
 }
 
 function checkChartVersion(
-  draft: Draft,
+  draft: CommonDraft,
   { name, chart }: ComponentDefinition,
   { version }: { readonly version?: string },
 ): FileProblem | undefined {
@@ -76,10 +81,10 @@ function checkChartVersion(
   ])
 }
 
-function checkSingleLoadBalancer(draft: Draft): readonly FileProblem[] {
+function checkSingleLoadBalancer(draft: CommonDraft): readonly FileProblem[] {
   const { components, network } = draft.spec
   const providers = [
-    ...(network.cni.kind === 'cilium' && network.cni.loadBalancer !== undefined ? ["Cilium's pool"] : []),
+    ...(network?.cni.kind === 'cilium' && network.cni.loadBalancer !== undefined ? ["Cilium's pool"] : []),
     ...(components.metallb === undefined ? [] : ['MetalLB']),
   ]
   if (providers.length <= 1) return []
@@ -94,16 +99,17 @@ function checkSingleLoadBalancer(draft: Draft): readonly FileProblem[] {
 }
 
 /** A Service that gets no address stays pending, and the engine that installed it waits forever. */
-function checkServiceAddresses(draft: Draft, declared: readonly LoadBalancerService[]): readonly FileProblem[] {
+function checkServiceAddresses(draft: CommonDraft, declared: readonly LoadBalancerService[]): readonly FileProblem[] {
   const { spec } = draft
-  const { cni } = spec.network
+  const cni = spec.network?.cni
   const services: readonly LoadBalancerService[] = [
     ...declared,
-    ...(cni.kind === 'cilium' && cni.ingress
+    ...(cni?.kind === 'cilium' && cni.ingress
       ? [{ name: "Cilium's ingress controller", path: ['spec', 'network', 'cni', 'ingress'] }]
       : []),
   ]
   const provider = loadBalancerProvider(spec)
+  if (provider === undefined && spec.imported !== undefined) return []
   const isAssignable = (address: string): boolean => {
     if (provider === 'servicelb') return !draft.complete || spec.machines.some((machine) => machine.address === address)
     const number = parseAddress(address) ?? 0
@@ -167,12 +173,12 @@ function checkHostNames(context: ValidationContext): readonly FileProblem[] {
   })
 }
 
-function checkStorageClasses(draft: Draft, classes: readonly DeclaredStorageClass[]): readonly FileProblem[] {
+function checkStorageClasses(draft: CommonDraft, classes: readonly DeclaredStorageClass[]): readonly FileProblem[] {
   const hasBundledClass = isBundled(draft.spec, 'local-storage')
   const problems: FileProblem[] = []
   const defaults = classes.filter((entry) => entry.default)
   const [first, second] = defaults
-  if (hasBundledClass && first !== undefined)
+  if (hasBundledClass && first !== undefined && draft.spec.imported === undefined)
     problems.push(
       incompatible(
         draft,

@@ -102,7 +102,9 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
       defaultSettings: {
         // A drain first moves the last replica of a volume away, if there is a machine to move it to.
         nodeDrainPolicy:
-          machines.length > 1 ? 'block-for-eviction-if-contains-last-replica' : 'allow-if-replica-is-stopped',
+          (spec.imported === undefined ? machines.length : settings.replicas) > 1
+            ? 'block-for-eviction-if-contains-last-replica'
+            : 'allow-if-replica-is-stopped',
         ...(tolerations.length === 0
           ? {}
           : { taintToleration: tolerations.map(({ key, effect }) => `${key}:${effect}`).join(';') }),

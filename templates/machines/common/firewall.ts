@@ -1,4 +1,4 @@
-import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { distributionOf } from '../../../src/core/distributions/index.ts'
 import { READ_ONLY_PORT } from '../../../src/core/kubelet.ts'
 import { providerOf } from '../../../src/core/providers/index.ts'
@@ -17,7 +17,7 @@ export interface FirewallProfile {
 
 /** @param peers - Addresses of workers that are no longer in the spec but still run pods. */
 export function hostFirewall(
-  spec: ClusterSpec,
+  spec: BuiltSpec,
   machine: Machine,
   peers: readonly string[],
   profile: FirewallProfile = {},
@@ -31,7 +31,7 @@ export function hostFirewall(
  * nodes and pods.
  */
 export function firewallRules(
-  spec: ClusterSpec,
+  spec: BuiltSpec,
   machine: Machine,
   peers: readonly string[] = [],
   profile: FirewallProfile = {},
@@ -79,7 +79,7 @@ export function firewallRules(
   ]
 }
 
-function optionalServices({ kubernetes }: ClusterSpec, from: readonly string[]): readonly FirewallRule[] {
+function optionalServices({ kubernetes }: BuiltSpec, from: readonly string[]): readonly FirewallRule[] {
   const readOnly: FirewallRule = { protocol: 'tcp', ports: String(READ_ONLY_PORT), from, why: 'kubelet, read-only' }
   const dns: readonly FirewallRule[] = [
     { protocol: 'udp', ports: '53', from, why: 'node-local DNS' },
@@ -93,7 +93,7 @@ function optionalServices({ kubernetes }: ClusterSpec, from: readonly string[]):
 }
 
 /** The rules that a cluster cannot start without: API access for pods and nodes, and pod traffic between nodes. */
-export function vitalRules(spec: ClusterSpec, machine: Machine): readonly FirewallRule[] {
+export function vitalRules(spec: BuiltSpec, machine: Machine): readonly FirewallRule[] {
   const { kubernetes } = spec
   // A VPN such as Tailscale manages the rules for traffic between its nodes.
   const overVpn = distributionOf(spec).usesNodeVpn(kubernetes)
@@ -119,7 +119,7 @@ function nodeNetworks(machines: readonly Machine[], profile: FirewallProfile = {
 }
 
 /** @see the Flannel backends, Cilium system requirements and Calico network requirements pages. */
-function network(spec: ClusterSpec, nodes: readonly string[], inside: readonly string[]): readonly InboundRule[] {
+function network(spec: BuiltSpec, nodes: readonly string[], inside: readonly string[]): readonly InboundRule[] {
   const { cni } = spec.network
   switch (cni.kind) {
     case 'flannel':

@@ -1,11 +1,11 @@
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 
 /**
  * `overlay` is for containerd and `br_netfilter` for bridged pod traffic. `ceph` is loaded on the host because the
  * modprobe in ceph-csi's container cannot read Ubuntu's compressed modules.
  * @see https://github.com/ceph/ceph-csi/issues/4679
  */
-export function modules({ network, components }: Pick<ClusterSpec, 'network' | 'components'>): readonly string[] {
+export function modules({ network, components }: Pick<BuiltSpec, 'network' | 'components'>): readonly string[] {
   const { cni } = network
   const wireguard =
     (cni.kind === 'cilium' && cni.encryption === 'wireguard') || (cni.kind === 'flannel' && cni.backend === 'wireguard')

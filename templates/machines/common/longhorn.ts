@@ -1,5 +1,5 @@
 import type { HostRecipe } from '../../../src/core/model/steps/host.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { osPackages } from './packages.ts'
 
 /** multipathd, which Ubuntu Server runs, would claim Longhorn's devices and make their mounts fail. */
@@ -15,7 +15,7 @@ const MULTIPATH_BLACKLIST = `blacklist {
  * Adds Longhorn's prerequisites: iSCSI for all volumes, NFS for shared ones and dm-crypt for encrypted ones.
  * @see https://longhorn.io/docs/1.12.1/deploy/install/#installation-requirements
  */
-export function withLonghorn({ components }: ClusterSpec, recipe: HostRecipe): HostRecipe {
+export function withLonghorn({ components }: BuiltSpec, recipe: HostRecipe): HostRecipe {
   if (components.longhorn === undefined) return recipe
   const missing = osPackages('cryptsetup', 'dmsetup', 'nfs-common', 'open-iscsi').filter(
     ({ name }) => !recipe.packages.some((other) => other.name === name),

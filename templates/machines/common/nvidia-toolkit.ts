@@ -1,7 +1,7 @@
 import { usesHostToolkit } from '../../../src/core/gpus.ts'
 import { mirrored } from '../../../src/core/mirror.ts'
 import type { HostFile, HostRecipe } from '../../../src/core/model/steps/host.ts'
-import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostFixes } from '../host-fixes.ts'
 
 const REPOSITORY = 'https://nvidia.github.io/libnvidia-container'
@@ -21,12 +21,7 @@ const CONTAINERD_CONFIG = '/etc/containerd/config.toml'
  * Adds the NVIDIA container toolkit and the runtime handler `nvidia` to the recipe of a GPU machine. The handler is never
  * the default, or any image with `NVIDIA_VISIBLE_DEVICES=all` would get every GPU without requesting one.
  */
-export function withNvidiaToolkit(
-  spec: ClusterSpec,
-  machine: Machine,
-  recipe: HostRecipe,
-  fixes: HostFixes,
-): HostRecipe {
+export function withNvidiaToolkit(spec: BuiltSpec, machine: Machine, recipe: HostRecipe, fixes: HostFixes): HostRecipe {
   if (machine.gpus === undefined) return recipe
   if (!usesHostToolkit(spec, machine)) {
     const needsAlias = spec.components['gpu-operator']?.toolkit === true && fixes.has('k3s-nvidia-handler')

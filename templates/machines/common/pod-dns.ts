@@ -1,5 +1,5 @@
 import type { HostFile } from '../../../src/core/model/steps/host.ts'
-import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostFixes } from '../host-fixes.ts'
 
 const RESOLV_CONF = '/run/slipway-resolv.conf'
@@ -11,7 +11,7 @@ const SCRIPT = '/etc/slipway/write-pod-resolv-conf.sh'
  * A VM without `searchDomain` inherits the hypervisor's, and the kubelet appends it to every pod's search list. Pods try that
  * list first (`ndots:5`), so a wildcard record in the domain answers for `github.com` and every other outside name.
  */
-export function podResolvConf({ providers }: ClusterSpec, machine: Machine, fixes: HostFixes): string | undefined {
+export function podResolvConf({ providers }: BuiltSpec, machine: Machine, fixes: HostFixes): string | undefined {
   const inherits = machine.kind === 'vm' && providers[machine.provider]?.searchDomain === undefined
   return inherits && fixes.has('pod-search-domain') ? RESOLV_CONF : undefined
 }

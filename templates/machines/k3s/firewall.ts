@@ -1,13 +1,13 @@
 import { joinedTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
 import type { FirewallRule } from '../../../src/core/model/steps/host.ts'
-import type { ClusterSpec, K3s, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, K3s, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { FirewallProfile } from '../common/firewall.ts'
 
 /** Without this port, Tailscale falls back to its relays. It authenticates every packet. */
 const TAILSCALE: FirewallRule = { protocol: 'udp', ports: '41641', from: [], why: 'Tailscale' }
 
 /** @see https://docs.k3s.io/installation/requirements#inbound-rules-for-k3s-nodes */
-export function k3sFirewall(spec: ClusterSpec, kubernetes: K3s, machine: Machine): FirewallProfile {
+export function k3sFirewall(spec: BuiltSpec, kubernetes: K3s, machine: Machine): FirewallProfile {
   const { tailnet, datastore, embeddedRegistry } = kubernetes
   return {
     // The address of a machine that joins with an auth key is not known until it has joined.
@@ -27,7 +27,7 @@ function registryRules({ role }: Machine, from: readonly string[]): readonly Fir
 }
 
 /** On an interface of its own, Flannel sends from addresses that the spec does not have. */
-function flannelInterfaceRules({ network: { cni } }: ClusterSpec): readonly FirewallRule[] {
+function flannelInterfaceRules({ network: { cni } }: BuiltSpec): readonly FirewallRule[] {
   if (cni.kind !== 'flannel' || cni.interface === undefined || cni.backend === 'host-gw') return []
   const ports = cni.backend === 'vxlan' ? '8472' : '51820'
   return [{ protocol: 'udp', ports, from: [], interface: cni.interface, why: 'Flannel on its own interface' }]

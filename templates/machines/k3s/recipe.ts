@@ -8,7 +8,7 @@ import { gatewayApiOwner } from '../../../src/core/distributions/k3s/gateway-api
 import { manifest, yamlDocument } from '../../../src/core/manifest.ts'
 import { mirrored } from '../../../src/core/mirror.ts'
 import { mirrorApiPath, mirrorApiUrl } from '../../../src/core/registry-mirror.ts'
-import type { ClusterSpec, FeatureGates, K3s, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, FeatureGates, K3s, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostDownload, HostFile, HostRecipe } from '../../../src/core/model/steps/host.ts'
 import type { K3sConfig } from '../../../src/core/model/steps/k3s.ts'
 import { joinedTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
@@ -40,7 +40,7 @@ const HEADING = 'Slipway'
  * ({@link k3sMembership}), so changing it restarts nothing.
  */
 export function k3sRecipe(
-  spec: ClusterSpec,
+  spec: BuiltSpec,
   kubernetes: K3s,
   machine: Machine,
   fixes: HostFixes,
@@ -86,7 +86,7 @@ export function k3sRecipe(
  * The settings that a machine needs to create or join the cluster. The kubelet registers taints only once; later
  * changes go through the API, like labels.
  */
-export function k3sMembership(spec: ClusterSpec, kubernetes: K3s): Readonly<Record<string, K3sMembership>> {
+export function k3sMembership(spec: BuiltSpec, kubernetes: K3s): Readonly<Record<string, K3sMembership>> {
   const first = spec.machines.find(({ role }) => role === 'control-plane')
   return Object.fromEntries(
     spec.machines.map((machine) => {
@@ -113,7 +113,7 @@ export function k3sMembership(spec: ClusterSpec, kubernetes: K3s): Readonly<Reco
  * registry, so it also gets the air-gap images from the mirror.
  * @see https://docs.k3s.io/installation/airgap
  */
-function downloads({ mirrors }: ClusterSpec, { version }: K3s, server: boolean): readonly HostDownload[] {
+function downloads({ mirrors }: BuiltSpec, { version }: K3s, server: boolean): readonly HostDownload[] {
   const upstream = `${RELEASES}v${version.replace('+', '%2B')}`
   const release = mirrored(upstream, mirrors.binaries)
   const sums = `${release}/sha256sum-$arch.txt`
@@ -138,7 +138,7 @@ function downloads({ mirrors }: ClusterSpec, { version }: K3s, server: boolean):
   ]
 }
 
-function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): readonly HostFile[] {
+function files(spec: BuiltSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): readonly HostFile[] {
   const server = machine.role === 'control-plane'
   const unit = unitOf(server)
   const { tailnet, embeddedRegistry } = kubernetes
@@ -193,7 +193,7 @@ function files(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: Host
  * cluster-wide fields.
  * @see https://docs.k3s.io/cli/server and https://docs.k3s.io/cli/agent
  */
-function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
+function k3sConfig(spec: BuiltSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
   const { tailnet } = kubernetes
   const { cni } = spec.network
   const iface = tailnet?.interface ?? (cni.kind === 'flannel' ? cni.interface : undefined)
@@ -211,7 +211,7 @@ function k3sConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: 
   }
 }
 
-function serverConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
+function serverConfig(spec: BuiltSpec, kubernetes: K3s, machine: Machine, fixes: HostFixes): K3sConfig {
   const { cni, pods, services, dnsDomain } = spec.network
   const disable = disabledComponents(spec, kubernetes)
   const { tailnet, secretsEncryption, embeddedRegistry } = kubernetes
@@ -240,7 +240,7 @@ function serverConfig(spec: ClusterSpec, kubernetes: K3s, machine: Machine, fixe
  * Snapshots that K3s stores on each server, readable by root. They complement the runner's encrypted backups and
  * survive the loss of the runner.
  */
-function localSnapshots({ backup }: ClusterSpec, { datastore }: K3s, fixes: HostFixes): K3sConfig {
+function localSnapshots({ backup }: BuiltSpec, { datastore }: K3s, fixes: HostFixes): K3sConfig {
   if (backup === undefined || datastore !== 'etcd') return {}
   const { schedule } = backup.etcd
   return {
@@ -255,7 +255,7 @@ function gateArguments(gates: FeatureGates | undefined): readonly string[] {
 }
 
 /** The flags of the embedded components other than the kubelet. */
-function componentArguments(spec: ClusterSpec, { featureGates, nodePrefix }: K3s, machine: Machine): K3sConfig {
+function componentArguments(spec: BuiltSpec, { featureGates, nodePrefix }: K3s, machine: Machine): K3sConfig {
   const server = {
     'kube-apiserver-arg': [...gateArguments(featureGates?.apiServer), ...oidcFlags(spec)],
     'kube-controller-manager-arg': [
@@ -282,7 +282,7 @@ function kubeletArguments({ kubelet, featureGates }: K3s, machine: Machine): K3s
 }
 
 /** With the embedded registry, images of any registry may come from another node. */
-function registriesOf({ mirrors }: ClusterSpec, embedded: boolean, fixes: HostFixes): string | undefined {
+function registriesOf({ mirrors }: BuiltSpec, embedded: boolean, fixes: HostFixes): string | undefined {
   const entries = Object.entries(mirrors.containerImages)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(
@@ -300,7 +300,7 @@ function mirrorEndpoint(mirror: string): string {
 }
 
 /** Cilium's Gateway API brings the CRDs in the version that it needs, so K3s must not install them too. */
-function disabledComponents({ network: { cni } }: ClusterSpec, { disable, version }: K3s): readonly string[] {
+function disabledComponents({ network: { cni } }: BuiltSpec, { disable, version }: K3s): readonly string[] {
   const owner = gatewayApiOwner(version)
   return cni.kind === 'cilium' && cni.gatewayApi && owner === 'gateway-api-crd' ? [...disable, owner] : disable
 }

@@ -3,7 +3,7 @@ import { gatesFlag } from '../../../src/core/catalog/feature-gates.ts'
 import { KUBE_VIP_MANIFEST } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import { manifest } from '../../../src/core/manifest.ts'
 import type { NodeDocuments, NodeFile } from '../../../src/core/model/blueprint.ts'
-import type { ClusterSpec, Kubeadm, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Kubeadm, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 import { kubeVipPod } from '../common/kube-vip.ts'
 import { gatesField } from './kubelet.ts'
@@ -16,7 +16,7 @@ const API_PORT = 6443
 const PARALLEL_PULLS = 5
 
 /** kubeadm's input for each machine. The first control plane has documents for both init and join. */
-export function nodeDocuments(spec: ClusterSpec, kubernetes: Kubeadm): Readonly<Record<string, NodeDocuments>> {
+export function nodeDocuments(spec: BuiltSpec, kubernetes: Kubeadm): Readonly<Record<string, NodeDocuments>> {
   const first = spec.machines.find(({ role }) => role === 'control-plane')
   return Object.fromEntries(
     spec.machines.map((machine) => {
@@ -28,7 +28,7 @@ export function nodeDocuments(spec: ClusterSpec, kubernetes: Kubeadm): Readonly<
   )
 }
 
-function staticPods({ endpoint }: ClusterSpec, machine: Machine): readonly NodeFile[] {
+function staticPods({ endpoint }: BuiltSpec, machine: Machine): readonly NodeFile[] {
   if (machine.role !== 'control-plane' || endpoint.keptBy !== 'kube-vip') return []
   return [{ path: KUBE_VIP_MANIFEST, mode: '0600', content: manifest([kubeVipPod(endpoint)]) }]
 }
@@ -38,7 +38,7 @@ function staticPods({ endpoint }: ClusterSpec, machine: Machine): readonly NodeF
  * by the runner on the LAN.
  * @see https://kubernetes.io/docs/reference/config-api/kubeadm-config.v1beta4/
  */
-function initDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): readonly KubeadmDocument[] {
+function initDocuments(spec: BuiltSpec, kubernetes: Kubeadm, machine: Machine): readonly KubeadmDocument[] {
   return [
     {
       apiVersion: API,
@@ -64,7 +64,7 @@ function initDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine)
 }
 
 /** `JoinConfiguration` without discovery and certificate key, which the runner adds. */
-function joinDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): readonly KubeadmDocument[] {
+function joinDocuments(spec: BuiltSpec, kubernetes: Kubeadm, machine: Machine): readonly KubeadmDocument[] {
   return [
     {
       apiVersion: API,
@@ -78,7 +78,7 @@ function joinDocuments(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine)
 }
 
 /** Cilium replaces kube-proxy. The ClusterConfiguration must say so too, or an upgrade would reinstall it. */
-function withoutProxy(spec: ClusterSpec): boolean {
+function withoutProxy(spec: BuiltSpec): boolean {
   return spec.network.cni.kind === 'cilium'
 }
 
@@ -86,7 +86,7 @@ function withoutProxy(spec: ClusterSpec): boolean {
  * The address is explicit, because a machine with two networks would pick one itself. The spec's taints apply from
  * registration. Without workers the control plane taint is omitted, so that pods can be scheduled.
  */
-function registration(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine): object {
+function registration(spec: BuiltSpec, kubernetes: Kubeadm, machine: Machine): object {
   const taints = taintsOf(spec, machine)
   return {
     name: machine.name,
@@ -97,7 +97,7 @@ function registration(spec: ClusterSpec, kubernetes: Kubeadm, machine: Machine):
   }
 }
 
-function clusterConfiguration(spec: ClusterSpec, kubernetes: Kubeadm): KubeadmDocument {
+function clusterConfiguration(spec: BuiltSpec, kubernetes: Kubeadm): KubeadmDocument {
   const controlPlanes = spec.machines.filter(({ role }) => role === 'control-plane')
   const names = [spec.endpoint.host, ...spec.endpoint.certSANs, ...controlPlanes.map(({ address }) => address)]
   const { featureGates, nodePrefix } = kubernetes
@@ -129,7 +129,7 @@ function clusterConfiguration(spec: ClusterSpec, kubernetes: Kubeadm): KubeadmDo
   }
 }
 
-function kubeletConfiguration(spec: ClusterSpec, kubernetes: Kubeadm): KubeadmDocument {
+function kubeletConfiguration(spec: BuiltSpec, kubernetes: Kubeadm): KubeadmDocument {
   const { maxPods, featureGates } = kubernetes.kubelet
   return {
     apiVersion: 'kubelet.config.k8s.io/v1beta1',

@@ -1,5 +1,5 @@
 import { pauseImage } from '../../../src/core/catalog/catalog.ts'
-import type { ClusterSpec, Kubeadm, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Kubeadm, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostRecipe } from '../../../src/core/model/steps/host.ts'
 import { cloudInitFiles } from '../common/cloud-init.ts'
 import { CONTAINERD_SOCKET, containerdFiles } from './containerd.ts'
@@ -16,7 +16,7 @@ import { reservationOf } from '../common/reserved.ts'
 
 /** The host recipe for a kubeadm node on Debian or Ubuntu. */
 export function hostRecipe(
-  spec: ClusterSpec,
+  spec: BuiltSpec,
   kubernetes: Kubeadm,
   machine: Machine,
   fixes: HostFixes,

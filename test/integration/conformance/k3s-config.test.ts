@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { Ajv } from 'ajv'
 import { expect, test } from 'vitest'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
 import { base, config, everything, spec, tailnet } from '../../unit/templates/k3s-specs.ts'
 import { upstream } from '../upstream.ts'
@@ -13,7 +13,7 @@ test('K3s config files, with their init and join options, match the upstream sch
   const schemas = (['server', 'agent'] as const).map((role) =>
     ajv.compile(JSON.parse(readFileSync(`${SCHEMAS}/k3s-${role}-config.schema.json`, 'utf8')) as object),
   )
-  const cilium: ClusterSpec = {
+  const cilium: BuiltSpec = {
     ...everything,
     network: {
       ...base.network,

@@ -8,6 +8,7 @@ import { exportKubespray } from '../../../src/core/kubespray/export.ts'
 import { readNodes } from '../../../src/core/kubespray/nodes.ts'
 import { example, parse } from '../../unit/core/spec/home.ts'
 import { program } from './program.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 interface Listing {
   readonly _meta: { readonly hostvars: Readonly<Record<string, Readonly<Record<string, unknown>>>> }
@@ -34,7 +35,7 @@ const { path, text } = example('c-kubespray-hosts')
 const spec = parse(text, path).spec!
 
 test('Ansible reads the groups and variables of an exported cluster', () => {
-  const { listing } = list(exportKubespray(spec, 'v2.31.0').files, 'hosts.yaml')
+  const { listing } = list(exportKubespray(builtSpec(spec), 'v2.31.0').files, 'hosts.yaml')
   expect(listing).toMatchObject({
     kube_control_plane: { hosts: ['cp-1'] },
     etcd: { hosts: ['cp-1'] },
@@ -55,7 +56,7 @@ test('Ansible reads the groups and variables of an exported cluster', () => {
 test('Ansible treats text that looks like Jinja as data', () => {
   // Validation rejects such a label. The export must not depend on that.
   const machines = spec.machines.map((machine) => ({ ...machine, labels: { note: '{{ 6 * 7 }}' } }))
-  const { listing } = list(exportKubespray({ ...spec, machines }, 'v2.31.0').files, 'hosts.yaml')
+  const { listing } = list(exportKubespray({ ...builtSpec(spec), machines }, 'v2.31.0').files, 'hosts.yaml')
   expect(listing._meta.hostvars['cp-1']?.['node_labels']).toEqual({ note: { __ansible_unsafe: '{{ 6 * 7 }}' } })
 })
 

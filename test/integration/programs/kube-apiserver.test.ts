@@ -15,6 +15,7 @@ import { ciliumWithEverything, sampleSpec } from '../../unit/renderers/sample.ts
 import { upstream } from '../upstream.ts'
 import { program } from './program.ts'
 import { constraintsOf, nodeOf, notebooksOf, podsOf } from './scheduling.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 const CRDS = upstream('schemas/crds')
 const REPOSITORY = {
@@ -129,10 +130,10 @@ async function openCluster(spec: ClusterSpec) {
     paths.push(path)
     return path
   }
-  for (const node of spec.machines.map((machine) => nodeOf(spec, machine)))
+  for (const node of spec.machines.map((machine) => nodeOf(builtSpec(spec), machine)))
     // Admission adds the taint `not-ready`.
     await api.call('PATCH', await create(node), { spec: node['spec'] }, 'application/merge-patch+json')
-  for (const object of constraintsOf(spec, blueprint(spec).components)) await create(object)
+  for (const object of constraintsOf(builtSpec(spec), blueprint(builtSpec(spec)).components)) await create(object)
   return {
     /** The pod's node, or the scheduler's reason why none of them fits. */
     async place(pod: KubeObject) {

@@ -7,6 +7,7 @@ import { manifest } from '../../../src/core/manifest.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
 import { example, parse } from '../../unit/core/spec/home.ts'
 import { program } from './program.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 const GATES = 'featureGates: { ContextualLogging: false }\n    scheduler: { featureGates: { ComponentFlagz: true } }'
 
@@ -19,7 +20,7 @@ test('kubeadm accepts the configuration of example C with feature gates', () => 
   const directory = mkdtempSync(join(tmpdir(), 'slipway-kubeadm-'))
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
   const file = join(directory, 'kubeadm.yaml')
-  writeFileSync(file, manifest(machinesOf(spec!).kubeadm['cp-1']!.config))
+  writeFileSync(file, manifest(machinesOf(builtSpec(spec!)).kubeadm['cp-1']!.config))
   const result = spawnSync(kubeadm, ['config', 'validate', '--config', file], { encoding: 'utf8' })
   expect(result).toMatchObject({ status: 0, stdout: 'ok\n', stderr: expect.not.stringContaining('unknown field') })
 })

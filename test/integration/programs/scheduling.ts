@@ -1,7 +1,7 @@
 import { isBundled } from '../../../src/core/distributions/index.ts'
 import { valueAt } from '../../../src/core/json.ts'
 import type { Component, KubeObject, Values } from '../../../src/core/model/component.ts'
-import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { milliCpu, quantityBytes } from '../../../src/core/spec/quantity.ts'
 
 // The Nodes and Pods that a spec leads to, for a real scheduler.
@@ -11,7 +11,7 @@ const HOST_SIZE = { cores: 8, memoryMiB: 16_384 }
 /** The share of every node that the CNI and other system pods request. */
 const SYSTEM = { milliCpu: 100, mebibytes: 200 }
 
-export function nodeOf({ kubernetes, machines }: ClusterSpec, machine: Machine): KubeObject {
+export function nodeOf({ kubernetes, machines }: BuiltSpec, machine: Machine): KubeObject {
   const { name, role, labels, taints, reserved, gpus } = machine
   const { cores, memoryMiB } = machine.kind === 'vm' ? machine : HOST_SIZE
   const isTainted =
@@ -39,7 +39,7 @@ const inlineObjects = (components: readonly Component[]): readonly KubeObject[] 
   components.flatMap(({ source }) => (source.from === 'objects' ? source.objects : []))
 
 /** The objects that admission and the scheduler read. */
-export function constraintsOf(spec: ClusterSpec, components: readonly Component[]): readonly KubeObject[] {
+export function constraintsOf(spec: BuiltSpec, components: readonly Component[]): readonly KubeObject[] {
   const bundledClass = {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'StorageClass',

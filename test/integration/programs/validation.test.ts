@@ -12,6 +12,7 @@ import { manifest } from '../../../src/core/manifest.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
 import { FILE, home, parse } from '../../unit/core/spec/home.ts'
 import { program } from './program.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 const repository = { sshUrl: 'ssh://git@git.example.org/me/home.git', branch: 'main', knownHosts: [] }
 const section = (text: string) => ['  gitops:', `  ${text}\n  gitops:`] as const
@@ -46,7 +47,9 @@ test.each<readonly [from: string, to: string, isValid: boolean]>([
   const text = home(['version: 1.36', 'version: 1.34'], [from, to])
   using root = mkdtempDisposableSync(join(tmpdir(), 'slipway-kubeadm-'))
   const file = join(root.path, 'kubeadm.yaml')
-  const documents = Object.values(machinesOf(unchecked(text)).kubeadm).find(({ join: both }) => both !== undefined)
+  const documents = Object.values(machinesOf(builtSpec(unchecked(text))).kubeadm).find(
+    ({ join: both }) => both !== undefined,
+  )
   writeFileSync(file, manifest((documents?.config ?? []).map((document) => ({ ...document }))))
   const { status, stderr } = spawnSync(program('kubeadm'), ['config', 'validate', '--config', file], {
     encoding: 'utf8',

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { additionalRules, nftables } from '../../../runner/host/firewall/nftables.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { homeSpec, host, k3sOf } from '../../unit/core/plan-spec.ts'
 import { specWith } from '../../unit/core/spec/home.ts'
 import { program } from '../programs/program.ts'
@@ -32,7 +32,7 @@ const overTailnet = () =>
     machines: [host('cp-1', { role: 'control-plane', address: '100.101.1.1' }), host('w-1')],
   })
 
-test.each<readonly [string, () => ClusterSpec]>([
+test.each<readonly [string, () => BuiltSpec]>([
   ...DISTRIBUTIONS.flatMap((distribution) =>
     CNIS.map((cni) => [`${distribution}, ${cni}`, withSettings(distribution, cni)] as const),
   ),

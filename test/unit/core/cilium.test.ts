@@ -2,20 +2,20 @@ import { expect, test } from 'vitest'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, planOf } from './plan-spec.ts'
 
-const cilium = (version: string, kubernetes = '1.35.4', gatewayApi = false): ClusterSpec => {
+const cilium = (version: string, kubernetes = '1.35.4', gatewayApi = false): BuiltSpec => {
   const base = homeSpec()
   const cni = { encryption: 'none', routing: 'tunnel', gatewayApi, ingress: false } as const
   return homeSpec({
-    kubernetes: { ...base.kubernetes, version: kubernetes } as ClusterSpec['kubernetes'],
+    kubernetes: { ...base.kubernetes, version: kubernetes } as BuiltSpec['kubernetes'],
     network: { ...base.network, cni: { kind: 'cilium', version, hubble: { relay: false, ui: false }, ...cni } },
   })
 }
 const running = (version: string, kubernetes?: string): Facts =>
   applied(planOf(cilium(version, kubernetes)), noFacts('home'))
-const problems = (spec: ClusterSpec, facts: Facts) => planCluster(spec, blueprint(spec), facts).problems
+const problems = (spec: BuiltSpec, facts: Facts) => planCluster(spec, blueprint(spec), facts).problems
 
 test('accepts the same, the next or the previous Cilium minor', () => {
   for (const wanted of ['1.18.6', '1.19.0', '1.19.9', '1.20.0'])
@@ -38,7 +38,7 @@ test('rejects skipping a minor and names the next version', () => {
 })
 
 test('asks for a manual upgrade if the next minor is unsupported', () => {
-  const remedy = (spec: ClusterSpec, facts: Facts) => problems(spec, facts)[0]?.remedy
+  const remedy = (spec: BuiltSpec, facts: Facts) => problems(spec, facts)[0]?.remedy
   expect(remedy(cilium('1.20.0', '1.36.3'), running('1.18.6', '1.36.3'))).toMatch(
     /^The next minor is Cilium 1\.19, which Slipway does not support on Kubernetes 1\.36\. Move Cilium to 1\.19 by hand/,
   )

@@ -3,18 +3,18 @@ import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { noFacts, type Facts, type NodeFacts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
-import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, host, planOf, vm } from './plan-spec.ts'
 
 const plane = (n: number): Machine => vm(`cp-${n}`, { role: 'control-plane', vmid: 400 + n, address: `10.4.0.1${n}` })
 const W_1 = vm('w-1', { vmid: 411, address: '10.4.0.21' })
-const ha = (planes: readonly number[], change: Partial<ClusterSpec> = {}): ClusterSpec =>
+const ha = (planes: readonly number[], change: Partial<BuiltSpec> = {}): BuiltSpec =>
   homeSpec({
     machines: [...planes.map(plane), W_1],
     endpoint: { host: '10.4.0.10', port: 6443, keptBy: 'external', certSANs: [] },
     ...change,
   })
-const running = (spec: ClusterSpec): Facts => {
+const running = (spec: BuiltSpec): Facts => {
   const facts = applied(planOf(spec), noFacts('home'))
   // Add the VM's location, which a hypervisor reports but a dry run omits.
   return {
@@ -28,12 +28,12 @@ const running = (spec: ClusterSpec): Facts => {
   }
 }
 const ids = (plan: Plan) => plan.steps.map(({ id }) => id)
-const codes = (spec: ClusterSpec, facts: Facts) =>
+const codes = (spec: BuiltSpec, facts: Facts) =>
   planCluster(spec, blueprint(spec), facts).problems.map(({ code }) => code)
 
 test("a control plane joins after the members' firewalls admit it to etcd", () => {
   const { kubernetes } = homeSpec()
-  const managed = { kubernetes: { ...kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes'] }
+  const managed = { kubernetes: { ...kubernetes, firewall: 'managed' } as BuiltSpec['kubernetes'] }
   const plan = planOf(ha([1, 2, 3], managed), running(ha([1], managed)))
   expect(plan.steps.find(({ id }) => id === 'join-node/cp-2')?.after).toEqual([
     'prepare-host/cp-1',

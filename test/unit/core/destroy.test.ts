@@ -5,11 +5,11 @@ import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import { terminalPlan } from '../../../src/core/report/terminal.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, host, planOf } from './plan-spec.ts'
 
 const keep = homeSpec({ machines: [...homeSpec().machines, host('nuc')] })
-const end: ClusterSpec = { ...keep, lifecycle: 'destroy' }
+const end: BuiltSpec = { ...keep, lifecycle: 'destroy' }
 const facts: Facts = { ...applied(planOf(keep), noFacts('home')), runner: 'closet' }
 
 describe('destroying a cluster', () => {
@@ -47,7 +47,7 @@ describe('destroying a cluster', () => {
 
   test('lists the backups, and a new backup does not invalidate the approval', () => {
     const backup = { etcd: { schedule: '0 3 * * *', keep: 14, recipients: ['age1…'] } }
-    const ends: ClusterSpec = { ...end, backup }
+    const ends: BuiltSpec = { ...end, backup }
     const kept = (count: number, takenAt: string): Facts => ({
       ...facts,
       backup: { kept: count, newest: { takenAt, bytes: 1, sha256: 'a'.repeat(64) } },

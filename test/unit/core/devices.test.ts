@@ -3,15 +3,15 @@ import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { factsAfter } from './apply-step.ts'
 import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
-import type { ClusterSpec, Machine, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, host, planOf, vm } from './plan-spec.ts'
 
 const [first] = homeSpec().machines
-const withMachines = (...machines: readonly Machine[]): ClusterSpec => homeSpec({ machines: [first!, ...machines] })
+const withMachines = (...machines: readonly Machine[]): BuiltSpec => homeSpec({ machines: [first!, ...machines] })
 const gpuBox = (name: string, vmid: number, change: Partial<VirtualMachine> = {}): VirtualMachine =>
   vm(name, { vmid, address: `10.4.0.${vmid - 300}`, passthrough: ['gpu'], ...change })
 
-const refusalsOf = (spec: ClusterSpec, facts: Facts) =>
+const refusalsOf = (spec: BuiltSpec, facts: Facts) =>
   planCluster(spec, blueprint(spec), facts).problems.map(({ code, where, what }) => `${code} ${where}: ${what}`)
 
 const seeing = (gpu: number): Facts => ({ ...noFacts('home'), devices: { 'lab/pve1': { gpu } } })

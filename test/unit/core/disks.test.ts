@@ -2,22 +2,22 @@ import { expect, test } from 'vitest'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
-import type { ClusterSpec, ExtraDisk } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, ExtraDisk } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, planOf, vm } from './plan-spec.ts'
 
 const [plane] = homeSpec().machines
 const disk = (purpose: string, sizeGiB = 100): ExtraDisk => ({ purpose, storage: 'nvme', sizeGiB })
 /** A control plane, and a worker with these additional disks. Volumes are on the scratch disk. */
-const withDisks = (extraDisks: readonly ExtraDisk[], path = '/var/lib/scratch'): ClusterSpec =>
+const withDisks = (extraDisks: readonly ExtraDisk[], path = '/var/lib/scratch'): BuiltSpec =>
   homeSpec({
     machines: [plane!, vm('w-1', { extraDisks })],
     components: { scratch: { class: 'scratch', default: false, path, purpose: 'scratch' } },
     storage: { retainDeleted: 'off', exemptClasses: [] },
   })
-const running = (spec: ClusterSpec): Facts => applied(planOf(spec), noFacts(spec.name))
-const stepsOf = (spec: ClusterSpec, facts: Facts) =>
+const running = (spec: BuiltSpec): Facts => applied(planOf(spec), noFacts(spec.name))
+const stepsOf = (spec: BuiltSpec, facts: Facts) =>
   planOf(spec, facts).steps.map(({ id, impact, summary }) => `${id} (${impact}): ${summary}`)
-const refusalsOf = (spec: ClusterSpec, facts: Facts) =>
+const refusalsOf = (spec: BuiltSpec, facts: Facts) =>
   planCluster(spec, blueprint(spec), facts).problems.map(({ code, where, what }) => `${code} ${where}: ${what}`)
 
 test('attaches additional disks to a running node without changing its system disk', () => {

@@ -8,11 +8,11 @@ import {
   secretManifest,
   secretSelection,
 } from '../../../src/core/encrypted-secret.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 
-const spec = (engine: ClusterSpec['gitops']['engine']): Pick<ClusterSpec, 'name' | 'gitops'> => ({
+const spec = (engine: BuiltSpec['gitops']['engine']): Pick<BuiltSpec, 'name' | 'gitops'> => ({
   name: 'home',
-  gitops: { engine, apps: 'clusters/home/apps', secrets: { sops: true } } as ClusterSpec['gitops'],
+  gitops: { engine, apps: 'clusters/home/apps', secrets: { sops: true } } as BuiltSpec['gitops'],
 })
 const dns: Component = {
   name: 'dns',

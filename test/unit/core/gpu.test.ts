@@ -4,14 +4,14 @@ import { chooseBranch, usesOpenModules } from '../../../src/core/gpu/driver-bran
 import { gpuType } from '../../../src/core/gpu/node-labels.ts'
 import { type Facts, type GpuFacts, noFacts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
-import type { ClusterSpec, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings } from '../../../templates/components/index.ts'
 import { applied, homeSpec, planOf, vm } from './plan-spec.ts'
 
 const [KEPLER, PASCAL, AMPERE, BLACKWELL] = ['102d', '1c03', '2531', '2b85']
 type Gpus = NonNullable<VirtualMachine['gpus']>
 
-function gpuSpec(gpus: Partial<Gpus> = {}, components: object = { 'gpu-device-plugin': {} }): ClusterSpec {
+function gpuSpec(gpus: Partial<Gpus> = {}, components: object = { 'gpu-device-plugin': {} }): BuiltSpec {
   const machines = [1, 2].map((n) =>
     vm(`gpu-${n}`, {
       vmid: 420 + n,
@@ -26,8 +26,8 @@ function gpuSpec(gpus: Partial<Gpus> = {}, components: object = { 'gpu-device-pl
   })
 }
 
-const built = (spec: ClusterSpec): Facts => applied(planOf(spec), noFacts('home'))
-const stepOf = (spec: ClusterSpec, facts: Facts, id: string) => planOf(spec, facts).steps.find((one) => one.id === id)
+const built = (spec: BuiltSpec): Facts => applied(planOf(spec), noFacts('home'))
+const stepOf = (spec: BuiltSpec, facts: Facts, id: string) => planOf(spec, facts).steps.find((one) => one.id === id)
 
 function withGpu(facts: Facts, gpu: GpuFacts, os = 'ubuntu'): Facts {
   const machine = facts.machines['gpu-1']!

@@ -3,7 +3,7 @@ import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { digest } from '../../../src/core/canonical.ts'
 import { noFacts, type Facts, type HostFacts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings } from '../../../templates/components/index.ts'
 import type { HostRecipe } from '../../../src/core/model/steps/host.ts'
 import { ALL_HOST_FIXES, earlierRecipes } from '../../../templates/machines/host-fixes.ts'
@@ -31,7 +31,7 @@ function withHosts(facts: Facts, change: (name: string, host: HostFacts) => Host
   return { ...facts, machines: Object.fromEntries(machines) }
 }
 
-const running = (spec: ClusterSpec): Facts => applied(planOf(spec), noFacts(spec.name))
+const running = (spec: BuiltSpec): Facts => applied(planOf(spec), noFacts(spec.name))
 
 // The digests were written by commit 66f5c2e. Never regenerate them: a failure here means that an upgrade restarts nodes.
 test.for(Object.keys(SPECS) as (keyof typeof SPECS)[])('plans nothing for hosts of format version 1: %s', (name) => {
@@ -55,12 +55,12 @@ describe('a fix that changes the containerd configuration', () => {
     ...recipe,
     files: recipe.files.map((file) => (file.restarts.length > 0 ? { ...file, content: 'old' } : file)),
   })
-  const plan = (spec: ClusterSpec, facts: Facts) => {
+  const plan = (spec: BuiltSpec, facts: Facts) => {
     const drawn = blueprint(spec)
     const earlier = (name: string) => [{ recipe: unfixed(drawn.recipes[name]!), pendingFixes: ['fix containerd'] }]
     return planCluster(spec, { ...drawn, earlierRecipes: earlier }, facts).plan!
   }
-  const prepared = (spec: ClusterSpec, facts: Facts) =>
+  const prepared = (spec: BuiltSpec, facts: Facts) =>
     plan(spec, facts).steps.flatMap(({ step, machine, impact }) =>
       step.kind === 'prepare-host'
         ? [[machine, impact, step.recipeDigest === digest(blueprint(spec).recipes[machine!]) ? 'fixed' : 'unfixed']]

@@ -5,16 +5,16 @@ import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { terminalPlan } from '../../../src/core/report/terminal.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings } from '../../../templates/components/index.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { applied, homeSpec, host, planOf, vm } from './plan-spec.ts'
 
-function running(spec: ClusterSpec): Facts {
+function running(spec: BuiltSpec): Facts {
   return applied(planOf(spec), noFacts(spec.name))
 }
 
-const codes = (spec: ClusterSpec, facts: Facts) =>
+const codes = (spec: BuiltSpec, facts: Facts) =>
   planCluster(spec, blueprint(spec), facts).problems.map(({ code }) => code)
 const ids = (plan: Plan) => plan.steps.map(({ id }) => id)
 const after = (plan: Plan, id: string) => plan.steps.find((step) => step.id === id)?.after
@@ -330,7 +330,7 @@ describe('a running cluster', () => {
     expect(planCluster(without, blueprint(without), { ...facts, strays: [copy] }).problems).toEqual(which)
     const strays = [{ ...copy, vmid: 411 }, copy]
     expect(planCluster(without, blueprint(without), { ...facts, machines, strays }).problems).toEqual(which)
-    const end: ClusterSpec = { ...spec, lifecycle: 'destroy' }
+    const end: BuiltSpec = { ...spec, lifecycle: 'destroy' }
     expect(planCluster(end, blueprint(end), { ...facts, runner: 'closet', strays: [copy] }).problems).toEqual(which)
   })
 

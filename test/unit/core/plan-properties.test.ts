@@ -7,7 +7,7 @@ import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
-import type { Cni, ClusterSpec, EngineName, Machine, Taint } from '../../../src/core/spec/cluster-spec.ts'
+import type { Cni, BuiltSpec, EngineName, Machine, Taint } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, host, k3sOf, planOf, vm } from './plan-spec.ts'
 
 const labels = fc.dictionary(
@@ -63,7 +63,7 @@ const cni: fc.Arbitrary<Cni> = fc.constantFrom<Cni>(
 )
 
 const TAILNET = { cidr: '100.64.0.0/10', interface: 'tailscale0', connection: 'home' }
-const specs: fc.Arbitrary<ClusterSpec> = fc
+const specs: fc.Arbitrary<BuiltSpec> = fc
   .record({
     machines: machines(),
     cni,
@@ -82,7 +82,7 @@ const specs: fc.Arbitrary<ClusterSpec> = fc
       network: { ...base.network, cni: network },
       kubernetes: k3s
         ? k3sOf(version, joinsTailnet ? { tailnet: TAILNET } : {})
-        : ({ ...base.kubernetes, firewall, version } as ClusterSpec['kubernetes']),
+        : ({ ...base.kubernetes, firewall, version } as BuiltSpec['kubernetes']),
       endpoint: { host: '10.4.0.10', port: 6443, keptBy, certSANs: [] },
       gitops: { ...base.gitops, engine, version: { flux: '2.9.4', argocd: '3.4.4', fleet: '0.15.6' }[engine] },
       mirrors: { ...base.mirrors, containerImages: mirrored ? { 'docker.io': 'http://10.4.0.5:5000' } : {} },
@@ -90,7 +90,7 @@ const specs: fc.Arbitrary<ClusterSpec> = fc
   })
 
 /** A spec before and after a pull request that resizes, relabels, adds or removes machines, or upgrades. */
-const pairs: fc.Arbitrary<readonly [before: ClusterSpec, after: ClusterSpec]> = fc
+const pairs: fc.Arbitrary<readonly [before: BuiltSpec, after: BuiltSpec]> = fc
   .tuple(specs, machines(), fc.boolean(), fc.boolean(), fc.boolean(), fc.integer({ min: 1, max: 3 }), fc.boolean())
   .map(([before, others, keepMachines, rises, shrinks, parallel, balanced]) => {
     const byName = new Map(others.map((machine) => [machine.name, machine]))
@@ -104,14 +104,14 @@ const pairs: fc.Arbitrary<readonly [before: ClusterSpec, after: ClusterSpec]> = 
     const stays = (machine: Machine) =>
       machine.role === 'control-plane' ? !shrinks || machine.name === 'cp-1' : keepMachines || byName.has(machine.name)
     const newest = before.kubernetes.distribution === 'k3s' ? '1.36.3+k3s1' : '1.36.3'
-    const kubernetes = { ...before.kubernetes, ...(rises ? { version: newest } : {}) } as ClusterSpec['kubernetes']
+    const kubernetes = { ...before.kubernetes, ...(rises ? { version: newest } : {}) } as BuiltSpec['kubernetes']
     const upgrades = { ...before.upgrades, parallel }
     const endpoint = balanced ? { ...before.endpoint, keptBy: 'external' as const } : before.endpoint
     return [before, { ...before, endpoint, kubernetes, upgrades, machines: [...kept.filter(stays), ...added] }] as const
   })
 
 /** The facts gathered for a spec that lacks some machines: their VMs are strays. */
-function seenFor(spec: ClusterSpec, facts: Facts): Facts {
+function seenFor(spec: BuiltSpec, facts: Facts): Facts {
   const wanted = new Set(spec.machines.map(({ name }) => name))
   return {
     ...facts,

@@ -4,10 +4,10 @@ import { factsAfter } from './apply-step.ts'
 import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
-import type { ClusterSpec, ExistingHost, K3s, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, ExistingHost, K3s, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
 
 /** A cluster at home: one control plane and two workers on Proxmox, Flannel, Flux. */
-export function homeSpec(change: Partial<ClusterSpec> = {}): ClusterSpec {
+export function homeSpec(change: Partial<BuiltSpec> = {}): BuiltSpec {
   const repository = { sshUrl: 'ssh://git@git.example/me/infra.git', branch: 'main', knownHosts: [] }
   return {
     name: 'home',
@@ -122,7 +122,7 @@ export function host(name: string, change: Partial<ExistingHost> = {}): Existing
   }
 }
 
-export function planOf(spec: ClusterSpec, facts: Facts = noFacts(spec.name)): Plan {
+export function planOf(spec: BuiltSpec, facts: Facts = noFacts(spec.name)): Plan {
   const { plan, problems } = planCluster(spec, blueprint(spec), facts)
   expect(problems).toEqual([])
   if (plan === undefined) throw new Error('no plan')

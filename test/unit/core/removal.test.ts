@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { noFacts, type Facts, type HostFacts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
-import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, host, k3sOf, planOf, vm } from './plan-spec.ts'
 
 const BALANCED = { host: '10.4.0.10', port: 6443, keptBy: 'external', certSANs: [] } as const
@@ -11,12 +11,12 @@ const OFF: HostFacts = { reachable: false, kubeadm: 'none' }
 const plane = (number: number) =>
   vm(`cp-${number}`, { role: 'control-plane', vmid: 400 + number, address: `10.4.0.${10 + number}` })
 
-function cluster(...machines: readonly Machine[]): ClusterSpec {
+function cluster(...machines: readonly Machine[]): BuiltSpec {
   return homeSpec({ machines, endpoint: BALANCED })
 }
 
 /** The facts of a cluster created from one spec, as gathered for another: VMs that it lacks are strays. */
-function seenFrom(made: ClusterSpec, wanted: ClusterSpec): Facts {
+function seenFrom(made: BuiltSpec, wanted: BuiltSpec): Facts {
   const facts = applied(planOf(made), noFacts('home'))
   const left = Object.entries(facts.machines).filter(([name]) => !wanted.machines.some((one) => one.name === name))
   return {
@@ -73,20 +73,20 @@ describe('machines that are no longer in the spec', () => {
   })
 
   test('are removed before firewalls block them, unless new machines must join first', () => {
-    const managed = { ...homeSpec().kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes']
-    const withHosts = (...names: readonly string[]): ClusterSpec => ({
+    const managed = { ...homeSpec().kubernetes, firewall: 'managed' } as BuiltSpec['kubernetes']
+    const withHosts = (...names: readonly string[]): BuiltSpec => ({
       ...cluster(first!, ...names.map((name) => host(name, { address: `10.4.0.3${name.at(-1)}` }))),
       kubernetes: managed,
     })
     const made = withHosts('desk-1', 'desk-2')
-    const change = (wanted: ClusterSpec) => planOf(wanted, seenFrom(made, wanted)).steps
+    const change = (wanted: BuiltSpec) => planOf(wanted, seenFrom(made, wanted)).steps
     const ids = change(withHosts('desk-1')).map(({ id }) => id)
     expect(ids.slice(0, 3)).toEqual(['drain-node/desk-2', 'remove-node/desk-2', 'prepare-host/cp-1'])
     const replaced = change(withHosts('desk-1', 'desk-3'))
     expect(replaced.find(({ id }) => id === 'drain-node/desk-2')?.after).toContain('join-node/desk-3')
   })
 
-  test.each<[string, ClusterSpec['kubernetes']]>([
+  test.each<[string, BuiltSpec['kubernetes']]>([
     ['kubeadm', { ...homeSpec().kubernetes, firewall: 'managed' }],
     ['K3s', k3sOf('1.36.3', { firewall: 'managed' })],
   ])('stay admitted by the firewalls of %s until they are removed', (_, kubernetes) => {
@@ -130,7 +130,7 @@ describe('machines that are no longer in the spec', () => {
     ['a worker', [workers[1]!]],
     ['a control plane', [plane(3)]],
   ])('leave etcd before firewalls block it, when %s joins', (_, added) => {
-    const kubernetes = { ...homeSpec().kubernetes, firewall: 'managed' } as ClusterSpec['kubernetes']
+    const kubernetes = { ...homeSpec().kubernetes, firewall: 'managed' } as BuiltSpec['kubernetes']
     const made = { ...cluster(first!, plane(2), workers[0]!), kubernetes }
     const wanted = { ...cluster(first!, workers[0]!, ...added), kubernetes }
     const { steps } = planOf(wanted, seenFrom(made, wanted))
@@ -141,7 +141,7 @@ describe('machines that are no longer in the spec', () => {
     const made = cluster(first!, ...workers)
     const wanted = cluster(first!, workers[0]!)
     const facts = seenFrom(made, wanted)
-    const codes = (spec: ClusterSpec, seen: Facts) =>
+    const codes = (spec: BuiltSpec, seen: Facts) =>
       planCluster(spec, blueprint(spec), seen).problems.map(({ code }) => code)
     expect(codes(wanted, facts)).toEqual([])
     expect(codes(wanted, unready(facts, 'w-1'))).toEqual(['plan.no-refuge'])
@@ -166,7 +166,7 @@ describe('machines that are no longer in the spec', () => {
 
 test('stops a K3s server before destroying its VM, and destroys other VMs without a reset', () => {
   const login = { address: '10.4.0.13', port: 22, user: 'slipway' }
-  const targets = (kubernetes: ClusterSpec['kubernetes']) => {
+  const targets = (kubernetes: BuiltSpec['kubernetes']) => {
     const made = { ...cluster(first!, plane(2), plane(3), ...workers), kubernetes }
     const facts = applied(planOf(made), noFacts('home'))
     const answering = Object.entries(facts.machines).map(([name, machine]) => {

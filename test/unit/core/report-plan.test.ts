@@ -4,13 +4,13 @@ import { bundle, bundleChanges } from '../../../src/core/model/bundle.ts'
 import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { planTitle, reportPlan, type ClusterPlanReport, type PlanReport } from '../../../src/core/report/plan.ts'
 import { reportProblems } from '../../../src/core/report/problem.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, k3sOf, planOf, vm } from './plan-spec.ts'
 
 const NOW = Date.parse('2026-11-21T12:00:40.000Z')
 const SEEN = { takenAt: '2026-11-21T12:00:00.000Z', runner: 'closet' }
 
-function section(spec: ClusterSpec, facts: Facts, before?: ClusterSpec): ClusterPlanReport {
+function section(spec: BuiltSpec, facts: Facts, before?: BuiltSpec): ClusterPlanReport {
   const wanted = blueprint(spec).bundle
   return {
     cluster: spec.name,
@@ -60,7 +60,7 @@ describe('the plan comment', () => {
     const planes = ['cp-1', 'cp-2', 'cp-3'].map((name, i) =>
       vm(name, { role: 'control-plane', vmid: 401 + i, address: `10.4.0.${11 + i}`, cores: 4, diskGiB: 40 }),
     )
-    const k3s = (version: string): ClusterSpec =>
+    const k3s = (version: string): BuiltSpec =>
       homeSpec({
         kubernetes: k3sOf(version, { disable: ['traefik'] }),
         machines: [...planes, ...spec.machines.filter(({ role }) => role === 'worker')],

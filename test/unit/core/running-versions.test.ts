@@ -7,9 +7,10 @@ import { factsAfter } from './apply-step.ts'
 import { type Facts, type KubernetesFacts, noFacts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { runningVersions, withBackupVersion, withBundleVersions } from '../../../src/core/catalog/running-versions.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { applied, homeSpec } from './plan-spec.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 interface Written {
   readonly distribution?: string
@@ -19,7 +20,7 @@ interface Written {
   readonly workers?: number
 }
 
-function specOf(written: Written = {}): ClusterSpec {
+function specOf(written: Written = {}): BuiltSpec {
   const { distribution = 'kubeadm', version = '1.36', cni = 'flannel', engine = 'flux', workers = 2 } = written
   const machine = (name: string, role: string, n: number): string =>
     `    - { name: ${name}, role: ${role}, provider: pve, node: pve1, id: ${400 + n}, address: 10.4.0.${n}/24 }`
@@ -39,7 +40,7 @@ ${Array.from({ length: workers }, (_, n) => machine(`w-${n + 1}`, 'worker', 21 +
 `
   const { spec, problems } = parseClusterSpec(text, 'clusters/home/cluster.yaml', { repository: homeSpec().repository })
   expect(problems).toEqual([])
-  return spec!
+  return builtSpec(spec!)
 }
 
 function planOf(written: Written, facts: Facts = noFacts('home')): Plan {
@@ -50,7 +51,7 @@ function planOf(written: Written, facts: Facts = noFacts('home')): Plan {
 
 const built = (written: Written): Facts => applied(planOf(written), noFacts('home'))
 
-const versionsOf = ({ kubernetes, network, gitops }: ClusterSpec): readonly string[] => [
+const versionsOf = ({ kubernetes, network, gitops }: BuiltSpec): readonly string[] => [
   kubernetes.version,
   network.cni.version,
   gitops.version,

@@ -2,18 +2,18 @@ import { describe, expect, test } from 'vitest'
 import { noFacts, type Facts, type HostFacts, type MachineFacts } from '../../../src/core/model/facts.ts'
 import { DEFAULT_POLICY, whyMergeWaits } from '../../../src/core/policy/policy.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, host, k3sOf, planOf } from './plan-spec.ts'
 
 const OFF: HostFacts = { reachable: false, kubeadm: 'none' }
 
 /** A cluster whose API has become unreachable. */
-function silent(spec: ClusterSpec, machines: Readonly<Record<string, MachineFacts>> = {}): Facts {
+function silent(spec: BuiltSpec, machines: Readonly<Record<string, MachineFacts>> = {}): Facts {
   const { kubernetes: _, gitops: __, ...facts } = applied(planOf(spec), noFacts('home'))
   return { ...facts, machines: { ...facts.machines, ...machines }, apiSilent: true }
 }
 
-const ids = (spec: ClusterSpec, facts: Facts) => planOf(spec, facts).steps.map(({ id }) => id)
+const ids = (spec: BuiltSpec, facts: Facts) => planOf(spec, facts).steps.map(({ id }) => id)
 
 for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
   const spec = homeSpec({ kubernetes })

@@ -6,7 +6,7 @@ import { noFacts, type Facts, type NodeFacts } from '../../../src/core/model/fac
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
-import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, planOf, vm } from './plan-spec.ts'
 
 const THREE: readonly Machine[] = [
@@ -15,14 +15,14 @@ const THREE: readonly Machine[] = [
 ]
 const EXTERNAL = { host: '10.4.0.10', port: 6443, keptBy: 'external', certSANs: [] } as const
 
-const at = (version: string, change: Partial<ClusterSpec> = {}): ClusterSpec => {
+const at = (version: string, change: Partial<BuiltSpec> = {}): BuiltSpec => {
   const base = homeSpec()
-  return homeSpec({ kubernetes: { ...base.kubernetes, version } as ClusterSpec['kubernetes'], ...change })
+  return homeSpec({ kubernetes: { ...base.kubernetes, version } as BuiltSpec['kubernetes'], ...change })
 }
-const running = (spec: ClusterSpec): Facts => applied(planOf(spec), noFacts('home'))
+const running = (spec: BuiltSpec): Facts => applied(planOf(spec), noFacts('home'))
 const ids = (plan: Plan) => plan.steps.map(({ id }) => id)
 const after = (plan: Plan, id: string) => plan.steps.find((step) => step.id === id)?.after
-const refused = (spec: ClusterSpec, facts: Facts) =>
+const refused = (spec: BuiltSpec, facts: Facts) =>
   planCluster(spec, blueprint(spec), facts).problems.map(({ code, what, remedy }) => ({ code, what, remedy }))
 
 describe('a Kubernetes upgrade', () => {

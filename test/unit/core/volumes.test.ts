@@ -5,7 +5,7 @@ import { volumesText } from '../../../src/cli/output/volumes.ts'
 import { type Facts, noFacts, type ReleasedVolume, type VolumeFacts } from '../../../src/core/model/facts.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
 import { headline } from '../../../src/core/report/plan-summary.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { volumesSection } from '../../../src/http/dashboard/volumes-section.ts'
 import { starterCluster } from '../../../templates/starters/cluster.ts'
 import { applied, homeSpec, host, planOf } from './plan-spec.ts'
@@ -14,7 +14,7 @@ const retaining = (retainDeleted: string, ...exemptClasses: string[]) =>
   homeSpec({ storage: { retainDeleted, exemptClasses } })
 const NONE: VolumeFacts = { protected: 0, unprotected: 0, released: [], retainedByNode: {} }
 
-function running(spec: ClusterSpec, volumes?: Partial<VolumeFacts>): Facts {
+function running(spec: BuiltSpec, volumes?: Partial<VolumeFacts>): Facts {
   const facts = applied(planOf(spec), noFacts('home'))
   if (volumes === undefined) return facts
   return {

@@ -4,7 +4,7 @@ import { argocd } from '../../../argocd/index.ts'
 import { fleet } from '../../../fleet/index.ts'
 import { flux } from '../../../flux/index.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { newSshKeyOfType } from '../../../src/secrets/ssh-key-of-type.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import { readArgocdBundle } from './readers/argocd.ts'
@@ -20,7 +20,7 @@ const ENGINES = [
 ] as const
 
 /** What a reader should find in the bundle, derived from the components. */
-function expected(spec: ClusterSpec): readonly ParsedComponent[] {
+function expected(spec: BuiltSpec): readonly ParsedComponent[] {
   const components = componentsOf(spec)
   const owned = new Set(
     components.filter((component) => component.owner === 'engine').map((component) => component.name),
@@ -115,7 +115,7 @@ describe.each(ENGINES)('$engine.name', ({ engine, read }) => {
   )
 
   test('marks namespaces and volumes as not to be pruned', () => {
-    const spec: ClusterSpec = {
+    const spec: BuiltSpec = {
       ...sampleSpec(engine.name),
       components: { valkey: { namespace: 'shop', storage: { size: '2Gi' } } },
     }
@@ -213,7 +213,7 @@ test('the engines differ only in how secrets are delivered', () => {
 })
 
 test('deleting an Application cascades, except for runner-owned components and user manifests', () => {
-  const spec: ClusterSpec = {
+  const spec: BuiltSpec = {
     ...sampleSpec('argocd', ciliumWithEverything),
     components: { valkey: {} },
   }

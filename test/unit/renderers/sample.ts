@@ -1,4 +1,4 @@
-import type { ClusterSpec, Cni, EngineName } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Cni, EngineName } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings } from '../../../templates/components/index.ts'
 
 /** A resolved spec with one control plane and two workers, for tests that bypass the parser. */
@@ -6,7 +6,7 @@ export function sampleSpec(
   engine: EngineName,
   cni: Cni = { kind: 'flannel', version: '0.28.9', backend: 'vxlan' },
   sops = engine === 'flux',
-): ClusterSpec {
+): BuiltSpec {
   const vm = (name: string, role: 'control-plane' | 'worker', i: number) =>
     ({
       kind: 'vm',
@@ -151,7 +151,7 @@ export const CLUSTERS = [
   { cluster: 'cilium', specFor: (engine: EngineName) => sampleSpec(engine, ciliumWithEverything) },
   {
     cluster: 'every component',
-    specFor: (engine: EngineName): ClusterSpec => ({
+    specFor: (engine: EngineName): BuiltSpec => ({
       ...sampleSpec(engine, ciliumWithEverything, true),
       components: everyComponent,
     }),

@@ -26,7 +26,7 @@ import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { RunEventBody } from '../../../src/core/model/run-event.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import type { PlannedStep, StepKind } from '../../../src/core/model/step.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
@@ -34,6 +34,7 @@ import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { acceleratedClock, fastForwardClock } from '../../support/fast-clock.ts'
 import { distributionOf } from '../../../runner/distributions/index.ts'
 import { providersByKind } from '../../../runner/providers/index.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 /** The step kinds that prepare a machine. */
 const PREPARING: ReadonlySet<StepKind> = new Set(['await-host', 'prepare-host'])
@@ -126,13 +127,13 @@ ${machines
   .join('')}`
 }
 
-function specOf(content: string): ClusterSpec {
+function specOf(content: string): BuiltSpec {
   const { spec, problems } = parseClusterSpec(content, FILE, { repository: REPOSITORY })
   if (spec === undefined) throw new Error(problems.map(({ what, line }) => `${line}: ${what}`).join('\n'))
-  return spec
+  return builtSpec(spec)
 }
 
-function planFromNothing(spec: ClusterSpec): Plan {
+function planFromNothing(spec: BuiltSpec): Plan {
   const { plan, problems } = planCluster(spec, blueprint(spec), noFacts('home'))
   if (plan === undefined) throw new Error(problems.map(({ what }) => what).join('\n'))
   return plan

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { gatherFacts } from '../../../runner/facts/gather.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
 import { clusterText, parsed, STEP_KINDS_WITHOUT_REPOSITORY, vmSite } from './vm-site.ts'
 import { proxmoxApi } from '../../../runner/providers/proxmox/connect.ts'
@@ -13,7 +13,7 @@ const KINDS: readonly StepKind[] = [
 ]
 
 /** Up to three control planes behind an externally managed endpoint. */
-function planes(count: number): ClusterSpec {
+function planes(count: number): BuiltSpec {
   const text = clusterText().replace(
     '  network:',
     '  endpoint: { address: 10.4.0.10, port: 6443, keptBy: external }\n$&',
@@ -34,7 +34,7 @@ test("removes a control plane's etcd member before its VM is destroyed or replac
     site.world.kube.clusters[0]!.etcdMembers().map(({ name, running }) => (running ? name : `${name}!`))
   const three = planes(3)
   const lan = await site.lanOf(three)
-  const plan = async (spec: ClusterSpec) => site.plan(spec, await gatherFacts(spec, await site.lanOf(spec)))
+  const plan = async (spec: BuiltSpec) => site.plan(spec, await gatherFacts(spec, await site.lanOf(spec)))
   expect((await site.run(lan, site.plan(three), KINDS)).outcome).toEqual({ outcome: 'succeeded' })
   const kube = await lan.kube()
   const node = (name: string) => ({ apiVersion: 'v1', kind: 'Node', name })

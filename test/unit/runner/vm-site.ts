@@ -17,10 +17,11 @@ import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import type { RunEventBody } from '../../../src/core/model/run-event.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
 import { acceleratedClock } from '../../support/fast-clock.ts'
+import { builtSpec } from '../../../src/core/spec/built-spec.ts'
 
 const HELM = fileURLToPath(new URL('../../../sim/helm/helm.js', import.meta.url))
 /** Simulated seconds for each real one. */
@@ -66,10 +67,10 @@ spec:
 `
 }
 
-export function parsed(text: string): ClusterSpec {
+export function parsed(text: string): BuiltSpec {
   const { spec, problems } = parseClusterSpec(text, 'clusters/home/cluster.yaml', { repository: REPOSITORY })
   if (spec === undefined) throw new Error(problems.map(({ what, line }) => `${line}: ${what}`).join('\n'))
-  return spec
+  return builtSpec(spec)
 }
 
 /** A simulated Proxmox VE with its machines, a runner state directory, and the runner's access to the LAN. */
@@ -100,7 +101,7 @@ tools: { helm: '${HELM}' }
   const keys = fileKeystore(join(folder, 'state'))
   const open: (Lan & AsyncDisposable)[] = []
   /** The LAN for a spec; closed with the site. */
-  const lanOf = async (spec: ClusterSpec): Promise<Lan> => {
+  const lanOf = async (spec: BuiltSpec): Promise<Lan> => {
     const lan = await openLan(
       config,
       keys,
@@ -120,7 +121,7 @@ tools: { helm: '${HELM}' }
     spec,
     lan: await lanOf(spec),
     lanOf,
-    plan(wanted: ClusterSpec = spec, facts: Facts = noFacts('home')): Plan {
+    plan(wanted: BuiltSpec = spec, facts: Facts = noFacts('home')): Plan {
       const made = planCluster(wanted, blueprint(wanted), facts)
       if (made.plan === undefined) throw new Error(made.problems.map(({ what }) => what).join('\n'))
       return made.plan

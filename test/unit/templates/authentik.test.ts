@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
 const host = 'auth.example.org'
 const componentsFor = (settings: object) => {
-  const spec: ClusterSpec = { ...sampleSpec('flux'), components: componentSettings.parse({ traefik: {}, ...settings }) }
+  const spec: BuiltSpec = { ...sampleSpec('flux'), components: componentSettings.parse({ traefik: {}, ...settings }) }
   return new Map(componentsOf(spec).map((component) => [component.name, component]))
 }
 const databaseOf = (settings: object) => {

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import type { Component, KubeObject } from '../../../src/core/model/component.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
 const CEPH = { fsid: '8f6b1f7c-2d0e-4f6a-9c55-2f6f2b1f0a11', monitors: ['10.4.0.41', '10.4.0.42'] }
 
-const specOf = (settings: object, workers = 2): ClusterSpec => {
+const specOf = (settings: object, workers = 2): BuiltSpec => {
   const spec = sampleSpec('flux')
   return {
     ...spec,
@@ -15,12 +15,12 @@ const specOf = (settings: object, workers = 2): ClusterSpec => {
     components: componentSettings.parse({ cephfs: { ...CEPH, ...settings } }),
   }
 }
-const driverOf = (spec: ClusterSpec): Component => componentsOf(spec).find(({ name }) => name === 'cephfs')!
-const valuesOf = (spec: ClusterSpec): unknown => {
+const driverOf = (spec: BuiltSpec): Component => componentsOf(spec).find(({ name }) => name === 'cephfs')!
+const valuesOf = (spec: BuiltSpec): unknown => {
   const { source } = driverOf(spec)
   return source.from === 'chart' ? source.values : undefined
 }
-const classesOf = (spec: ClusterSpec): readonly KubeObject[] =>
+const classesOf = (spec: BuiltSpec): readonly KubeObject[] =>
   componentsOf(spec).flatMap(({ source }) =>
     source.from === 'objects' ? source.objects.filter(({ kind }) => kind === 'StorageClass') : [],
   )
@@ -68,7 +68,7 @@ test.each([
 })
 
 test('every machine loads the kernel module, with kubeadm', () => {
-  const modules = (spec: ClusterSpec) => Object.values(machinesOf(spec).recipes).map((recipe) => recipe.modules)
+  const modules = (spec: BuiltSpec) => Object.values(machinesOf(spec).recipes).map((recipe) => recipe.modules)
   for (const list of modules(specOf({}))) expect(list).toContain('ceph')
   for (const list of modules(sampleSpec('flux'))) expect(list).not.toContain('ceph')
 })

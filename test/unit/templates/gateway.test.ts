@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { ciliumWithEverything, sampleSpec } from '../renderers/sample.ts'
 
 const objectsOf = (settings: object) => {
-  const spec: ClusterSpec = {
+  const spec: BuiltSpec = {
     ...sampleSpec('flux', ciliumWithEverything),
     components: componentSettings.parse(settings),
   }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ClusterSpec, Kubernetes } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Kubernetes } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
@@ -10,7 +10,7 @@ const kubeadm = (kind: 'containerd' | 'crio', version?: string) =>
 const K3S = k3sOf('1.36.4')
 const PLUGIN = { 'gpu-device-plugin': {} }
 
-function specOf(components: object, kubernetes = kubeadm('containerd')): ClusterSpec {
+function specOf(components: object, kubernetes = kubeadm('containerd')): BuiltSpec {
   const gpus = {
     vendor: 'nvidia',
     count: 1,
@@ -22,13 +22,13 @@ function specOf(components: object, kubernetes = kubeadm('containerd')): Cluster
   return homeSpec({ kubernetes, machines, components: componentSettings.parse(components) })
 }
 
-const component = (spec: ClusterSpec, name: string) => componentsOf(spec).find((one) => one.name === name)
-const objects = (spec: ClusterSpec, kind: string) =>
+const component = (spec: BuiltSpec, name: string) => componentsOf(spec).find((one) => one.name === name)
+const objects = (spec: BuiltSpec, kind: string) =>
   componentsOf(spec)
     .flatMap(({ source }) => (source.from === 'objects' ? source.objects : []))
     .filter((one) => one.kind === kind)
-const handlers = (spec: ClusterSpec) => objects(spec, 'RuntimeClass').map(({ handler }) => handler)
-const nvidiaFiles = (spec: ClusterSpec) =>
+const handlers = (spec: BuiltSpec) => objects(spec, 'RuntimeClass').map(({ handler }) => handler)
+const nvidiaFiles = (spec: BuiltSpec) =>
   machinesOf(spec).recipes['gpu-1']!.files.filter(({ content }) => content.includes('nvidia'))
 
 test.each([
@@ -99,7 +99,7 @@ test('the operator waits neither for monitoring nor for an optional machine with
 
 test('Flux does not wait for GPU DaemonSets if a GPU machine is optional', () => {
   const spec = specOf({ ...PLUGIN, dcgm: {} })
-  const flags = (of: ClusterSpec) => JSON.stringify([...blueprint(of).bundle]).match(/disableWait: true/g) ?? []
+  const flags = (of: BuiltSpec) => JSON.stringify([...blueprint(of).bundle]).match(/disableWait: true/g) ?? []
   expect(flags(spec)).toHaveLength(0)
   const machines = spec.machines.map((machine) => ({ ...machine, optional: machine.name === 'gpu-1' }))
   // Installation and upgrade, for both charts.

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
 import { parse as parseYaml } from 'yaml'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { host } from '../core/plan-spec.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
-type Gpus = NonNullable<ClusterSpec['machines'][number]['gpus']>
+type Gpus = NonNullable<BuiltSpec['machines'][number]['gpus']>
 const GPUS: Gpus = { vendor: 'nvidia', count: 'all', driver: 'operator', driverBranch: 'second-latest' }
 
 function valuesOf(settings: object, ...gpus: readonly Partial<Gpus>[]) {
   const machines = gpus.map((change, at) => host(`gpu-${at}`, { gpus: { ...GPUS, ...change } }))
-  const spec: ClusterSpec = { ...sampleSpec('flux'), machines, components: componentSettings.parse(settings) }
+  const spec: BuiltSpec = { ...sampleSpec('flux'), machines, components: componentSettings.parse(settings) }
   const operator = componentsOf(spec).find(({ name }) => name === 'gpu-operator')
   return operator?.source.from === 'chart' ? operator.source.values : undefined
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
@@ -11,7 +11,7 @@ const OAUTH = {
   users: ['ada'],
 }
 
-const hubOf = (settings: object, others: object = {}, change: Partial<ClusterSpec> = {}) => {
+const hubOf = (settings: object, others: object = {}, change: Partial<BuiltSpec> = {}) => {
   const spec = {
     ...sampleSpec('flux'),
     ...change,

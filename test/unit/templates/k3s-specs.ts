@@ -1,5 +1,5 @@
 import { parse } from 'yaml'
-import type { ClusterSpec, K3s } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, K3s } from '../../../src/core/spec/cluster-spec.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
 import { homeSpec, host, vm } from '../core/plan-spec.ts'
 
@@ -15,11 +15,11 @@ const K3S: K3s = {
 }
 export const base = homeSpec()
 
-export const spec = (kubernetes: Partial<K3s> = {}, change: Partial<ClusterSpec> = {}): ClusterSpec =>
+export const spec = (kubernetes: Partial<K3s> = {}, change: Partial<BuiltSpec> = {}): BuiltSpec =>
   homeSpec({ kubernetes: { ...K3S, ...kubernetes }, ...change })
-export const file = (of: ClusterSpec, machine: string, path: string): string | undefined =>
+export const file = (of: BuiltSpec, machine: string, path: string): string | undefined =>
   machinesOf(of).recipes[machine]?.files.find((one) => one.path === path)?.content
-export const config = (of: ClusterSpec, machine: string): Record<string, unknown> =>
+export const config = (of: BuiltSpec, machine: string): Record<string, unknown> =>
   parse(file(of, machine, '/etc/rancher/k3s/config.yaml') ?? '') as Record<string, unknown>
 
 const taints = [{ key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' as const }]

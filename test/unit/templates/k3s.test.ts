@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { componentsOf } from '../../../templates/components/index.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
-import type { ClusterSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { homeSpec, host, k3sOf, vm } from '../core/plan-spec.ts'
 import { base, config, everything, file, spec, tailnet } from './k3s-specs.ts'
 
@@ -43,7 +43,7 @@ describe('settings of K3s', () => {
       'etcd-snapshot-retention': 5,
     })
     expect(machinesOf(withEtcd).recipes['w-1']).toEqual(machinesOf(everything).recipes['w-1'])
-    const packages = (of: ClusterSpec, name: string) =>
+    const packages = (of: BuiltSpec, name: string) =>
       machinesOf(of)
         .recipes[name]?.packages.map((one) => one.name)
         .includes('sqlite3')
@@ -64,7 +64,7 @@ describe('settings of K3s', () => {
 
 describe('files beside the settings', () => {
   test('the binary is verified, and a release mirror also supplies the images', () => {
-    const paths = (of: ClusterSpec) => machinesOf(of).recipes['w-1']?.downloads
+    const paths = (of: BuiltSpec) => machinesOf(of).recipes['w-1']?.downloads
     expect(paths(spec())).toEqual([
       {
         path: '/usr/local/bin/k3s',
@@ -145,13 +145,13 @@ test("Cilium's MTU fits the tailnet", () => {
     hubble: { relay: false, ui: false },
   } as const
   const network = { ...base.network, cni }
-  const source = (of: ClusterSpec) => componentsOf(of).find(({ name }) => name === 'cilium')?.source
+  const source = (of: BuiltSpec) => componentsOf(of).find(({ name }) => name === 'cilium')?.source
   expect(source({ ...tailnet, network })).toMatchObject({ values: { MTU: 1280 } })
   expect(source({ ...everything, network })).not.toHaveProperty('values.MTU')
 })
 
 describe('the snapshot schedule', () => {
-  const scheduled = (weekdays: string): ClusterSpec =>
+  const scheduled = (weekdays: string): BuiltSpec =>
     homeSpec({
       kubernetes: k3sOf('1.36.4'),
       backup: { etcd: { schedule: `7 3 * * ${weekdays}`, keep: 7, recipients: [] } },

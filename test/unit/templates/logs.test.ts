@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
 const componentsWith = (monitoring: object) => {
-  const spec: ClusterSpec = { ...sampleSpec('flux'), components: componentSettings.parse({ monitoring }) }
+  const spec: BuiltSpec = { ...sampleSpec('flux'), components: componentSettings.parse({ monitoring }) }
   return new Map(componentsOf(spec).map((component) => [component.name, component]))
 }
 

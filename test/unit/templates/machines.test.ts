@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
 import { homeSpec, k3sOf, vm } from '../core/plan-spec.ts'
 import { base, cilium, kubeadm, single } from './kubeadm-specs.ts'
 
-function document(spec: ClusterSpec, machine: string, kind: string): KubeadmDocument {
+function document(spec: BuiltSpec, machine: string, kind: string): KubeadmDocument {
   const found = machinesOf(spec).kubeadm[machine]?.config.find((each) => each.kind === kind)
   if (found === undefined) throw new Error(`${machine} has no ${kind}`)
   return found
@@ -66,7 +66,7 @@ describe('kubeadm documents', () => {
 })
 
 describe('recipes', () => {
-  const recipe = (spec: ClusterSpec, machine: string) => {
+  const recipe = (spec: BuiltSpec, machine: string) => {
     const found = machinesOf(spec).recipes[machine]
     if (found === undefined) throw new Error(`no recipe for ${machine}`)
     return found
@@ -84,7 +84,7 @@ describe('recipes', () => {
   })
 
   test("add the spec's packages once, without overriding pinned ones", () => {
-    const names = (of: ClusterSpec): readonly string[] => recipe(of, 'w-1').packages.map(({ name }) => name)
+    const names = (of: BuiltSpec): readonly string[] => recipe(of, 'w-1').packages.map(({ name }) => name)
     const packages = ['open-iscsi', 'socat', 'kubelet']
     const more = homeSpec({ kubernetes: { ...kubeadm, packages } })
     expect(names(more).toSorted()).toEqual([...names(base), 'open-iscsi'].toSorted())

@@ -3,7 +3,7 @@ import { argocd } from '../../../argocd/index.ts'
 import { fleet } from '../../../fleet/index.ts'
 import { flux } from '../../../flux/index.ts'
 import type { Component } from '../../../src/core/model/component.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { everyComponent, sampleSpec } from '../renderers/sample.ts'
 
@@ -13,7 +13,7 @@ const createdNamespaces = (list: readonly Component[]): readonly string[] =>
       ? source.objects.filter(({ kind }) => kind === 'Namespace').map(({ metadata }) => metadata.name)
       : [],
   )
-const ofEngine = (spec: ClusterSpec) => componentsOf(spec).filter(({ owner }) => owner === 'engine')
+const ofEngine = (spec: BuiltSpec) => componentsOf(spec).filter(({ owner }) => owner === 'engine')
 
 test('each namespace is created once, before the encrypted Secrets in the apps directory', () => {
   const wanted = ofEngine({ ...sampleSpec('flux'), components: everyComponent })

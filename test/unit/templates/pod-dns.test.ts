@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { parse } from 'yaml'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { homeSpec, k3sOf } from '../core/plan-spec.ts'
 
 const UPSTREAM = 'nameserver 192.0.2.1\noptions edns0\n'
@@ -40,7 +40,7 @@ describe.each([
 
   test("is the host's own if the spec sets `searchDomain`, and on a node that awaits the fix", () => {
     const providers = Object.entries(spec.providers).map(([name, one]) => [name, { ...one, searchDomain: 'lan.test' }])
-    const chosen: ClusterSpec = { ...spec, providers: Object.fromEntries(providers) }
+    const chosen: BuiltSpec = { ...spec, providers: Object.fromEntries(providers) }
     const recipe = blueprint(chosen).recipes['w-1']
     expect(JSON.stringify(recipe)).not.toContain('resolv')
     expect(

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { componentSettings, componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from '../renderers/sample.ts'
 
 test('Rancher reads its initial password from the Secret, has at most one replica per machine, and is stateful', () => {
-  const spec: ClusterSpec = {
+  const spec: BuiltSpec = {
     ...sampleSpec('flux'),
     components: componentSettings.parse({ traefik: {}, rancher: { host: 'rancher.example.org' } }),
   }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostRecipe } from '../../../src/core/model/steps/host.ts'
 import { machinesOf } from '../../../templates/machines/index.ts'
 import { homeSpec, k3sOf } from '../core/plan-spec.ts'
@@ -40,7 +40,7 @@ const RUNTIMES = {
   },
 }
 
-function machines(kubernetes: ClusterSpec['kubernetes'], path: string) {
+function machines(kubernetes: BuiltSpec['kubernetes'], path: string) {
   const mirrors = { ...homeSpec().mirrors, containerImages: { 'docker.io': `https://harbor.example${path}` } }
   return machinesOf(homeSpec({ kubernetes, mirrors }))
 }

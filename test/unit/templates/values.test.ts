@@ -8,21 +8,21 @@ import { bootstrappedByFlux } from '../../../src/core/layout.ts'
 import type { Component } from '../../../src/core/model/component.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import { describeUnchangedSpec, valuesSection } from '../../../src/core/report/bundle-causes.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { patchObjects, valuesChanges } from '../../../src/core/values.ts'
 import { componentCharts, componentSettings } from '../../../templates/components/index.ts'
 import { homeWith, parse, specWith } from '../core/spec/home.ts'
 import { applied } from '../core/plan-spec.ts'
 
 const codes = (sections: string): readonly string[] => parse(homeWith(sections)).problems.map(({ code }) => code)
-const sourceOf = (spec: ClusterSpec, name: string): Component['source'] | undefined => {
+const sourceOf = (spec: BuiltSpec, name: string): Component['source'] | undefined => {
   const { components, engine } = blueprint(spec)
   return [...components, ...engine.install].find((component) => component.name === name)?.source
 }
-const documents = (spec: ClusterSpec, file: string): unknown[] =>
+const documents = (spec: BuiltSpec, file: string): unknown[] =>
   parseAllDocuments(blueprint(spec).bundle.get(`clusters/home/gitops/${file}`) ?? '').map((one): unknown => one.toJS())
-const plan = (spec: ClusterSpec) => planWithFacts(spec, noFacts('home'))
-const running = (spec: ClusterSpec) => applied(plan(spec).plan!, noFacts('home'))
+const plan = (spec: BuiltSpec) => planWithFacts(spec, noFacts('home'))
+const running = (spec: BuiltSpec) => applied(plan(spec).plan!, noFacts('home'))
 
 describe('values', () => {
   test('are merged after the generated ones, and decimals stay numbers', () => {

@@ -3,6 +3,7 @@ import type { Finding } from '../../../../src/core/model/finding.ts'
 import { distributionOf } from '../../../../src/core/distributions/index.ts'
 import { certificates as issuedCertificates } from '../../verify/checks/certificates.ts'
 import type { Check, Diagnosis } from '../check.ts'
+import { builtSpec } from '../../../../src/core/spec/built-spec.ts'
 
 const about = 'certificates'
 
@@ -34,6 +35,6 @@ function authorities({ lan, members }: Diagnosis): readonly Finding[] {
   const [day] = members.flatMap(({ host }) => host.authoritiesUntil ?? []).toSorted()
   if (day === undefined) return []
   const state = daysUntil(day, lan.clock.now()) < 0 ? 'problem' : 'warning'
-  const remedy = `Rotate it: ${distributionOf(lan.spec).certificates.caRotationGuide}`
+  const remedy = `Rotate it: ${distributionOf(builtSpec(lan.spec)).certificates.caRotationGuide}`
   return [{ about, state, what: `a cluster CA is valid only until ${day}`, remedy }]
 }

@@ -117,11 +117,12 @@ function nodeOf(pod: KubeObject): string {
  * @param targets - The address of the server on each node.
  */
 function clientPod(
-  { network: { dnsDomain }, components: { cephfs } }: Pick<ClusterSpec, 'network' | 'components'>,
+  { network, components: { cephfs } }: Pick<ClusterSpec, 'network' | 'components'>,
   node: string,
   at: number,
   targets: ReadonlyMap<string, string>,
 ): KubeObject {
+  const { dnsDomain = 'cluster.local' } = network ?? {}
   return {
     apiVersion: 'v1',
     kind: 'Pod',

@@ -6,6 +6,7 @@ import { Problem } from '../../../core/model/problem.ts'
 import { shellQuote } from '../../call.ts'
 import type { CommandSpec } from '../../command.ts'
 import { clustersIn, openWorkspace, readCluster, resolveWorkingDirectory } from '../../workspace/clusters.ts'
+import { builtSpec } from '../../../core/spec/built-spec.ts'
 
 const RELEASES = Object.keys(KUBESPRAY_RELEASES).join(', ')
 
@@ -38,7 +39,7 @@ export const exportKubespray: CommandSpec<{ readonly release?: string; readonly 
         remedy: 'Run this in a repository with a cluster, and name the cluster.',
         retry: 'never',
       })
-    const spec = await readCluster(workspace, name)
+    const spec = builtSpec(await readCluster(workspace, name))
     const { files, omitted } = convert(spec, release)
     const directory = resolve(resolveWorkingDirectory(globals, terminal), options.out ?? `inventory/${spec.name}`)
     // Ansible would merge any other file in the directory into the inventory.

@@ -1,5 +1,5 @@
 import type { ProblemFields } from '../../model/problem.ts'
-import type { ClusterSpec, Machine, Tailnet } from '../../spec/cluster-spec.ts'
+import type { BuiltSpec, Machine, Tailnet } from '../../spec/cluster-spec.ts'
 import { parseAddress, parseSubnet, rangeOf, within } from '../../spec/ipv4.ts'
 
 /** The K3s drop-in that holds a machine's tailnet address: `node-ip: 100.101.1.7`. */
@@ -11,7 +11,7 @@ export const NODE_ADDRESS_FILE = '/etc/rancher/k3s/config.yaml.d/40-tailnet.yaml
  * uses the address that the tailnet assigns.
  */
 export function joinedTailnet(
-  { kubernetes }: Pick<ClusterSpec, 'kubernetes'>,
+  { kubernetes }: Pick<BuiltSpec, 'kubernetes'>,
   { address }: Machine,
 ): (Tailnet & { readonly connection: string }) | undefined {
   if (kubernetes.distribution !== 'k3s') return undefined

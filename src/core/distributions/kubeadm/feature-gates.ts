@@ -7,10 +7,10 @@ import { STATIC_PODS } from '../../model/static-pods.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planner/context.ts'
 import type { PlanDraft } from '../../planner/draft.ts'
 import { controlPlaneVersion } from '../../planner/needs-upgrade.ts'
-import type { ClusterSpec } from '../../spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../spec/cluster-spec.ts'
 
 /** The kubelet's gates are not among these, because they are part of the host recipe. */
-function desiredFlags({ kubernetes, network }: ClusterSpec): GateFlags {
+function desiredFlags({ kubernetes, network }: BuiltSpec): GateFlags {
   const components = [
     ...STATIC_PODS.map(([name]) => name),
     ...(network.cni.kind === 'cilium' ? [] : (['kubeProxy'] as const)),

@@ -3,7 +3,7 @@ import { distributionOf, distributions } from '../../distributions/index.ts'
 import { checkHostDrivers } from '../../gpu/plan-driver.ts'
 import type { ProblemFields } from '../../model/problem.ts'
 import { infrastructures } from '../../providers/index.ts'
-import { mayBeInCluster, type PlanContext } from '../context.ts'
+import { type ClusterContext, mayBeInCluster, type PlanContext } from '../context.ts'
 import { engineHosts } from '../gitops.ts'
 import { checkRemainingCapacity } from './capacity.ts'
 import { checkCiliumUpgrade } from './cilium.ts'
@@ -94,7 +94,7 @@ function checkCniChange({ spec, blueprint, facts }: PlanContext): readonly Probl
 }
 
 /** Two installations of an engine would fight over its CRDs, and removing one would uninstall what it deployed. */
-function checkEngineHost(context: PlanContext): readonly ProblemFields[] {
+function checkEngineHost(context: ClusterContext): readonly ProblemFields[] {
   const { running, desired } = engineHosts(context)
   if (running === desired) return []
   return running === undefined
@@ -107,7 +107,7 @@ function checkEngineHost(context: PlanContext): readonly ProblemFields[] {
     : [notSupported(`removing ${running}, which runs the engine,`, `Keep \`components.${running}\`.`)]
 }
 
-function checkEngineChange(context: PlanContext): readonly ProblemFields[] {
+export function checkEngineChange(context: ClusterContext): readonly ProblemFields[] {
   const {
     spec,
     facts: { gitops },

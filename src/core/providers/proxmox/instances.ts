@@ -3,7 +3,7 @@ import type { DiskFacts, Facts } from '../../model/facts.ts'
 import { ownerMark } from '../../model/owner-mark.ts'
 import type { Instance, PlanContext } from '../../planner/context.ts'
 import { byCodeUnit } from '../../planner/draft.ts'
-import type { ClusterSpec } from '../../spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../spec/cluster-spec.ts'
 import { vmViews } from './vm-view.ts'
 
 /** An observed VM with this cluster's owner marker. */
@@ -23,7 +23,7 @@ export function ownedVms(context: PlanContext): readonly OwnedVm[] {
 }
 
 /** Owned VMs whose machine is not in the spec, by name and ID. */
-export function removedVms(spec: ClusterSpec, facts: Facts): readonly OwnedVm[] {
+export function removedVms(spec: BuiltSpec, facts: Facts): readonly OwnedVm[] {
   const desired = new Set(spec.machines.map(({ name }) => name))
   // The facts may have been gathered for an earlier spec, which still had the machine.
   const former = Object.entries(facts.machines).flatMap(([name, { vm }]) => {
@@ -37,7 +37,7 @@ export function removedVms(spec: ClusterSpec, facts: Facts): readonly OwnedVm[] 
   )
 }
 
-export function toInstance(spec: ClusterSpec, { connection, node, vmid, name, disks }: OwnedVm): Instance {
+export function toInstance(spec: BuiltSpec, { connection, node, vmid, name, disks }: OwnedVm): Instance {
   const vm = `VM ${vmid} on ${node}`
   const list = describeDisks(disks)
   return {

@@ -1,8 +1,8 @@
 import { secretsDirectory } from '../../layout.ts'
-import { type Check, problemAt } from '../draft.ts'
+import { type CommonDraft, type Check, problemAt } from '../draft.ts'
 
 /** The user's manifests must not overlap a generated bundle, or each would delete the other's files. */
-export const apps: Check = (draft) => {
+export const apps: Check<CommonDraft> = (draft) => {
   const { name, gitops } = draft.spec
   const secrets = secretsDirectory(draft.spec)
   if (gitops.secrets.separate === true && (!gitops.secrets.sops || `${gitops.apps}/`.startsWith(`${secrets}/`)))

@@ -1,15 +1,15 @@
 import { isRecord } from '../../model/conditions.ts'
 import { lastTime } from '../../cron.ts'
 import type { FileProblem } from '../../model/problem.ts'
-import { type Check, type Draft, problemAt } from '../draft.ts'
+import { type CommonDraft, type Check, problemAt } from '../draft.ts'
 
 /** Checks that backups have a recipient who can decrypt them, and a schedule that fires. */
-export const backup: Check = (draft) => [
+export const backup: Check<CommonDraft> = (draft) => [
   ...checkEtcd(draft),
   ...checkSchedule(draft, 'volumes', draft.spec.volumeBackup?.schedule),
 ]
 
-function checkEtcd(draft: Draft): readonly FileProblem[] {
+function checkEtcd(draft: CommonDraft): readonly FileProblem[] {
   const etcd = draft.spec.backup?.etcd
   if (etcd === undefined) return []
   const path = ['spec', 'backup', 'etcd']
@@ -30,7 +30,7 @@ function checkEtcd(draft: Draft): readonly FileProblem[] {
   return [...problems, ...checkSchedule(draft, 'etcd', etcd.schedule)]
 }
 
-function checkSchedule(draft: Draft, section: string, schedule: string | undefined): readonly FileProblem[] {
+function checkSchedule(draft: CommonDraft, section: string, schedule: string | undefined): readonly FileProblem[] {
   if (schedule === undefined || lastTime(schedule, REFERENCE_TIME) !== undefined) return []
   return [
     problemAt(

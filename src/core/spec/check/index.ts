@@ -1,6 +1,6 @@
 import { distributionOf } from '../../distributions/index.ts'
 import { providers } from '../../providers/index.ts'
-import type { Check } from '../draft.ts'
+import type { Check, CommonDraft } from '../draft.ts'
 import { access } from './access.ts'
 import { addresses } from './addresses.ts'
 import { apps } from './apps.ts'
@@ -10,11 +10,12 @@ import { disks } from './disks.ts'
 import { endpoint, endpointAlias } from './endpoint.ts'
 import { featureGates } from './feature-gates.ts'
 import { gpus } from './gpus.ts'
-import { names } from './names.ts'
+import { clusterName, names } from './names.ts'
 import { labelsAndTaints } from './labels-and-taints.ts'
 import { podNetwork } from './pod-network.ts'
 import { upstream } from './upstream.ts'
 import { versions } from './versions.ts'
+import { engineVersion, existingEngine } from './imported.ts'
 
 /** All validation rules that the schema cannot express. */
 export const checks = (components: Check): readonly Check[] => [
@@ -35,5 +36,16 @@ export const checks = (components: Check): readonly Check[] => [
   access,
   backup,
   apps,
+  existingEngine,
   upstream,
+]
+
+/** The rules for an imported cluster. */
+export const importedChecks = (components: Check<CommonDraft>): readonly Check<CommonDraft>[] => [
+  clusterName,
+  existingEngine,
+  engineVersion,
+  components,
+  backup,
+  apps,
 ]

@@ -1,4 +1,4 @@
-import { type Check, problemAt } from '../draft.ts'
+import { type CommonDraft, type Check, problemAt } from '../draft.ts'
 import { dnsLabel } from '../notation.ts'
 import { duplicates } from './duplicates.ts'
 
@@ -18,7 +18,7 @@ export const names: Check = (draft) => [
 ]
 
 /** The name must match the directory, because paths, environments and locks use them interchangeably. */
-const clusterName: Check = (draft) => {
+export const clusterName: Check<CommonDraft> = (draft) => {
   const path = ['metadata', 'name']
   const { file } = draft.source.problemAt(path, { code: '', what: '', retry: 'never' })
   const directory = /(?:^|\/)clusters\/([^/]+)\/cluster\.ya?ml$/.exec(file)?.[1]

@@ -9,7 +9,7 @@ import {
 } from '../../catalog/catalog.ts'
 import { valueAt } from '../../json.ts'
 import type { FileProblem } from '../../model/problem.ts'
-import { type Check, type Draft, problemAt } from '../draft.ts'
+import { type CommonDraft, type Check, type Draft, problemAt } from '../draft.ts'
 import type { Path } from '../source-text.ts'
 
 /** Checks add-on versions against the Kubernetes version, which the distribution checks. */
@@ -30,8 +30,8 @@ function engine(draft: Draft): readonly FileProblem[] {
   return addonProblems(draft, name, version, ['spec', 'gitops', 'version'], 'compat.engine')
 }
 
-function addonProblems(
-  draft: Draft,
+export function addonProblems(
+  draft: CommonDraft,
   addon: Addon,
   requested: string | undefined,
   path: Path,
@@ -50,6 +50,8 @@ function addonProblems(
       ]),
     ]
   }
+  // The planner checks an imported cluster, whose version is a fact.
+  if (draft.spec.imported !== undefined) return []
   const { version } = draft.spec.kubernetes
   const compatible = defaultAddonRelease(addon, version)
   // Without a compatible release the Kubernetes version is unsupported, which is reported already.

@@ -1,11 +1,37 @@
 import * as z from 'zod'
 import { DEFAULT_KEY_TYPE, KEY_TYPES } from '../../rotation/key-type.ts'
-import { dnsLabel, duration, durationSeconds, hostName, secretName, version } from '../notation.ts'
+import { dnsLabel, duration, durationSeconds, hostName, objectName, secretName, version } from '../notation.ts'
 import { helmValues, manifestPatches } from './values.ts'
 import { repositoryPathSpelling, sshUrlSpelling } from '../normalize/names.ts'
 import { spelled } from '../normalize/spelling.ts'
 
+const directory = z
+  .string()
+  .max(500)
+  .regex(/^[^\s/\\]+(?:\/[^\s/\\]+)*$/, 'must be a path in the repository, such as clusters/home')
+  .refine(
+    (path) => path === '.' || !path.split('/').some((part) => part === '..' || part === '.'),
+    'must not contain `.` or `..`',
+  )
+
+const existing = z
+  .strictObject({
+    namespace: dnsLabel.describe('The namespace of the root object.'),
+    name: objectName.describe('The name of the root Kustomization, Application or GitRepo.'),
+    paths: z
+      .array(spelled(directory, repositoryPathSpelling))
+      .min(1)
+      .max(50)
+      .describe("The directories that the root object syncs. `.` is the repository's root."),
+    source: objectName.optional().describe('Flux only: the name of its GitRepository. Defaults to `name`.'),
+    decryptionSecret: secretName.optional().describe('Flux only: the Secret that the root object decrypts with.'),
+  })
+  .describe(
+    'The engine that an imported cluster already runs. Slipway never installs over, upgrades or repoints it, and commits no bundle.',
+  )
+
 const common = {
+  existing: existing.optional(),
   repository: z
     .strictObject({
       url: spelled(

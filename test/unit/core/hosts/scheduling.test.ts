@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type Facts, noFacts } from '../../../../src/core/model/facts.ts'
-import type { ClusterSpec } from '../../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, k3sOf, planOf } from '../plan-spec.ts'
 
 const TAINT = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }
@@ -8,13 +8,13 @@ const EXCLUSION = 'node.kubernetes.io/exclude-from-external-load-balancers'
 const KUBEADM = homeSpec()
 const K3S = homeSpec({ kubernetes: k3sOf('1.36.3') })
 
-const withSchedulable = (spec: ClusterSpec, schedulable: boolean): ClusterSpec => ({
+const withSchedulable = (spec: BuiltSpec, schedulable: boolean): BuiltSpec => ({
   ...spec,
   machines: spec.machines.map((machine) => (machine.role === 'worker' ? machine : { ...machine, schedulable })),
 })
 
 /** A running cluster whose control plane has what its distribution sets. */
-function running(spec: ClusterSpec): Facts {
+function running(spec: BuiltSpec): Facts {
   const facts = applied(planOf(spec), noFacts('home'))
   const { nodes } = facts.kubernetes!
   const marks = spec === KUBEADM ? { labels: { [EXCLUSION]: '' }, taints: [TAINT] } : {}
@@ -49,7 +49,7 @@ test.each([
 })
 
 test('registers a new control plane with or without the taint', () => {
-  const stepOf = (spec: ClusterSpec, id: string) =>
+  const stepOf = (spec: BuiltSpec, id: string) =>
     JSON.stringify(planOf(spec).steps.find((step) => step.id === id)!.step)
   expect(stepOf(KUBEADM, 'init-control-plane/cp-1')).toContain(TAINT.key)
   expect(stepOf(withSchedulable(KUBEADM, true), 'init-control-plane/cp-1')).toContain('"taints":[]')

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { parse as parseYaml } from 'yaml'
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
-import type { ClusterSpec } from '../../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../../src/core/spec/cluster-spec.ts'
 import { homeSpec, host, k3sOf, planOf } from '../plan-spec.ts'
 import { homeWith, parse, specWith } from './home.ts'
 
@@ -9,7 +9,7 @@ const OIDC = "oidc: { issuer: 'https://auth.example.org', clientId: k8s }"
 const K3S = 'kubernetes: { distribution: k3s, version: 1.36 }'
 
 /** The rules that name their sources, by protocol and port. */
-function sources(spec: ClusterSpec, machine: string): Readonly<Record<string, readonly string[]>> {
+function sources(spec: BuiltSpec, machine: string): Readonly<Record<string, readonly string[]>> {
   const { firewall } = blueprint(spec).recipes[machine]!
   const rules = firewall.kind === 'managed' ? firewall.rules : []
   return Object.fromEntries(

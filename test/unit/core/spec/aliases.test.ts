@@ -14,7 +14,7 @@ test.each(['managedBy: external', 'managedBy: external, keptBy: external'])(
   '%s resolves to the same spec as keptBy',
   (fields) => {
     const { spec } = parse(withEndpoint(fields))
-    expect(spec?.endpoint.keptBy).toBe('external')
+    expect(spec?.endpoint?.keptBy).toBe('external')
     expect(JSON.stringify(spec)).toBe(JSON.stringify(parse(withEndpoint('keptBy: external')).spec))
   },
 )

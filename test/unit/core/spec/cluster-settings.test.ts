@@ -6,6 +6,7 @@ import { noFacts } from '../../../../src/core/model/facts.ts'
 import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
 import { firewallRules } from '../../../../templates/machines/common/firewall.ts'
 import { home, parse } from './home.ts'
+import { builtSpec } from '../../../../src/core/spec/built-spec.ts'
 
 /** The home example with more lines in `kubernetes`. */
 const text = (lines: string, cni = 'kind: flannel', distribution = 'kubeadm'): string =>
@@ -21,7 +22,7 @@ function build(...settings: Parameters<typeof text>) {
   const file = (machine: string, name: string): unknown =>
     parseYaml(built.recipes[machine]?.files.find(({ path }) => path.endsWith(name))?.content ?? '')
   const source = (name: string) => built.components.find((component) => component.name === name)?.source
-  return { spec, ...built, file, source, plan: planCluster(spec, built, noFacts('home')).plan! }
+  return { spec: builtSpec(spec), ...built, file, source, plan: planCluster(spec, built, noFacts('home')).plan! }
 }
 
 test.each([

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseClusterSpec } from '../../../../src/blueprint/spec.ts'
-import type { ClusterSpec } from '../../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../../src/core/spec/cluster-spec.ts'
 import { isMap, parseDocument } from 'yaml'
+import { builtSpec } from '../../../../src/core/spec/built-spec.ts'
 
 export const ROOT = join(import.meta.dirname, '../../../..')
 export const FILE = 'clusters/home/cluster.yaml'
@@ -39,8 +40,8 @@ export function homeWith(sections: string): string {
 }
 
 /** The spec of {@link homeWith}. Throws if it has problems. */
-export function specWith(sections: string): ClusterSpec {
+export function specWith(sections: string): BuiltSpec {
   const { spec, problems } = parse(homeWith(sections))
   if (spec === undefined) throw new Error(problems.map(({ what }) => what).join('\n'))
-  return spec
+  return builtSpec(spec)
 }

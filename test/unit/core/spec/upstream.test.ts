@@ -7,6 +7,7 @@ import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
 import { machinesOf } from '../../../../templates/machines/index.ts'
 import { applied } from '../plan-spec.ts'
 import { FILE, home, parse } from './home.ts'
+import { builtSpec } from '../../../../src/core/spec/built-spec.ts'
 
 type Change = readonly [from: string, to: string]
 
@@ -136,5 +137,7 @@ test('the plan warns of a Docker Hub mirror under a name that no runtime uses', 
 test('a control plane that lists its own taint registers with it once', () => {
   const taint = 'node-role.kubernetes.io/control-plane'
   const spec = specWith(['role: control-plane,', `role: control-plane, taints: ['${taint}:NoSchedule'],`])
-  expect(machinesOf(spec).kubeadm['cp-1']?.config[0]).toMatchObject({ nodeRegistration: { taints: [{ key: taint }] } })
+  expect(machinesOf(builtSpec(spec)).kubeadm['cp-1']?.config[0]).toMatchObject({
+    nodeRegistration: { taints: [{ key: taint }] },
+  })
 })

@@ -7,7 +7,7 @@ import { mirrorProblems, mirrorWarnings } from '../../../../runner/workflows/pol
 import { policyProblems, siteProblems } from '../../../../runner/workflows/policy/policy.ts'
 import { readRunnerConfig } from '../../../../runner/config.ts'
 import { type Facts, noFacts, type VmFacts } from '../../../../src/core/model/facts.ts'
-import type { ClusterSpec, VirtualMachine } from '../../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec, VirtualMachine } from '../../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, host, k3sOf, planOf } from '../../core/plan-spec.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'slipway-policy-'))
@@ -98,7 +98,7 @@ test('names the step kind that runner.yaml lacks when K3s certificates expire so
 describe('nodes and storages', () => {
   const spec = homeSpec()
   const made = applied(planOf(spec), noFacts('home'))
-  const changed = (change: Partial<VirtualMachine>): ClusterSpec => ({
+  const changed = (change: Partial<VirtualMachine>): BuiltSpec => ({
     ...spec,
     machines: spec.machines.map((one) => (one.name === 'w-1' && one.kind === 'vm' ? { ...one, ...change } : one)),
   })
@@ -108,7 +108,7 @@ describe('nodes and storages', () => {
     const before = made.machines['w-1']!
     return { ...made, machines: { ...made.machines, 'w-1': { ...before, vm: { ...before.vm!, ...change } } } }
   }
-  const denied = (wanted: ClusterSpec, facts: Facts, allow: string): readonly string[] => {
+  const denied = (wanted: BuiltSpec, facts: Facts, allow: string): readonly string[] => {
     const file = join(folder, 'runner.yaml')
     writeFileSync(file, `allow: { ${allow} }\n`, { mode: 0o600 })
     return policyProblems(planOf(wanted, facts), facts, undefined, readRunnerConfig(file)).flatMap(

@@ -7,7 +7,7 @@ import { policyProblems } from '../../../../runner/workflows/policy/policy.ts'
 import { readRunnerConfig, type RunnerConfig } from '../../../../runner/config.ts'
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
-import type { ClusterSpec } from '../../../../src/core/spec/cluster-spec.ts'
+import type { BuiltSpec } from '../../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, planOf } from '../../core/plan-spec.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'slipway-now-'))
@@ -49,7 +49,7 @@ test('evaluates the policy on fresh facts if the plan assumed a new cluster', ()
 test('rejects a plan made while the API was unreachable if nodes turn out to need changes', () => {
   const { kubernetes: _, gitops: __, ...rest } = living
   const silent = { ...rest, apiSilent: true as const }
-  const job = (wanted: ClusterSpec) => ({
+  const job = (wanted: BuiltSpec) => ({
     plan: planOf(wanted, silent),
     spec: wanted,
     blueprint: blueprint(wanted),

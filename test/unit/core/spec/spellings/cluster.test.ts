@@ -193,7 +193,7 @@ describe('gives the same spec as the clean file', () => {
           `k3s\n    version: ${text}\n    disable: servicelb`,
         ),
       )
-    expect(k3s(version).spec?.kubernetes.version).toBe('1.36.1+k3s1')
+    expect(k3s(version).spec?.kubernetes?.version).toBe('1.36.1+k3s1')
   })
 })
 

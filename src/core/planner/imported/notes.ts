@@ -1,0 +1,38 @@
+import { ADDON_NAMES, addonRelease, minorOf } from '../../catalog/catalog.ts'
+import type { ImportedSpec } from '../../spec/cluster-spec.ts'
+import { retentionNotes } from '../../volumes/plan.ts'
+import { componentNotes } from '../component.ts'
+import type { ClusterContext } from '../context.ts'
+
+type Context = ClusterContext<ImportedSpec>
+
+/** Warnings that accompany the steps. A note has no final period. */
+export function importedNotes(context: Context): readonly string[] {
+  const { spec } = context
+  if (spec.lifecycle === 'destroy')
+    return [
+      `${spec.name} is imported, so nothing in it is destroyed. Its workloads, volumes and GitOps engine stay as they are`,
+    ]
+  return [...engineNotes(context), ...componentNotes(context), ...retentionNotes(context)]
+}
+
+function engineNotes({ spec: { name, gitops }, facts }: Context): readonly string[] {
+  const engines = facts.imported?.engines
+  if (gitops.engine !== 'none') {
+    const minor = minorOf(facts.kubernetes?.version ?? '')
+    return addonRelease(gitops.engine, gitops.version)?.kubernetes.includes(minor) === false
+      ? [`${ADDON_NAMES[gitops.engine]} ${gitops.version} is untested with Kubernetes ${minor}`]
+      : []
+  }
+  const own = gitops.existing?.engine
+  if (own !== undefined)
+    return engines?.some(({ engine }) => engine === own) === false
+      ? [`\`gitops.existing\` names ${ADDON_NAMES[own]}, but the runner did not find it in ${name}`]
+      : []
+  return (engines ?? [])
+    .filter(({ managed }) => managed)
+    .map(
+      ({ engine }) =>
+        `${ADDON_NAMES[engine]} keeps running and syncing, but Slipway no longer updates it or its bundle`,
+    )
+}

@@ -1,0 +1,13 @@
+import { Problem } from '../model/problem.ts'
+import type { BuiltSpec, ClusterSpec } from './cluster-spec.ts'
+
+/** Narrows a spec for an operation that needs machines or a distribution. Throws for an imported cluster. */
+export function builtSpec(spec: ClusterSpec): BuiltSpec {
+  if (spec.imported === undefined) return spec
+  throw new Problem({
+    code: 'spec.needs-machines',
+    what: `this needs the machines of "${spec.name}", which is imported: Slipway reaches only its Kubernetes API`,
+    remedy: 'Use the tool that built the cluster.',
+    retry: 'never',
+  })
+}
