@@ -11,7 +11,6 @@ export { enrollEmbedded, runEmbeddedRunner } from './agent/embedded.ts'
 export { lockRunner, startRunner } from './agent/start.ts'
 export { assertStepsAllowed } from './agent/verification/accept-rotation.ts'
 export { recipientProblems } from './workflows/policy/backup-policy.ts'
-export { bucketAddress } from './clients/buckets.ts'
 
 export { adoptCluster, type Claim } from './workflows/adopt.ts'
 export { applyCluster, localPolicyProblems, type ApplyResult } from './workflows/apply/apply-cluster.ts'

@@ -108,7 +108,12 @@ export async function appClient(
   }
 
   return {
-    poll: (request) => call('/runner/v1/poll', request, PollResponse),
+    poll: ({ config, ...request }) =>
+      call('/runner/v1/poll', { ...request, config }, PollResponse).catch((error: unknown) => {
+        // An app of an earlier release rejects `config`, and works without it.
+        if (config === undefined || !(error instanceof Problem) || error.code !== 'wire.malformed') throw error
+        return call('/runner/v1/poll', request, PollResponse)
+      }),
     events: (job, request) => call(`/runner/v1/jobs/${encodeURIComponent(job)}/events`, request, EventsResponse),
     facts: async (repository, facts) => void (await call('/runner/v1/facts', { repository, facts }, z.unknown())),
     registerDeployKey: (request) => call('/runner/v1/deploy-keys', request, DeployKeyResponse),

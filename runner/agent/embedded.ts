@@ -5,6 +5,7 @@ import type { Keystore } from '../state/keystore.ts'
 import type { AppTransport } from './app-client.ts'
 import { enroll, type ManualKey } from './enroll.ts'
 import { runAgent } from './start.ts'
+import type { ReadConfig } from './config-watcher.ts'
 
 /** The app's URL in the enrolment record. It never resolves, so `slipway runner start` cannot reach anything with it. */
 const EMBEDDED_APP = 'https://slipway-up.invalid'
@@ -30,12 +31,13 @@ export async function runEmbeddedRunner(
   keys: Keystore,
   log: Log,
   signal: AbortSignal,
+  read: ReadConfig,
 ): Promise<void> {
   await enrollEmbedded(app, config, keys, ({ page, title, publicKey }) =>
     log.warn(`add the deploy key "${title}" without write access at ${page}: ${publicKey}`),
   )
   log.info(`watching ${config.repositories.join(', ')} for pull requests`)
-  await runAgent(config, keys, log, signal, app.transport)
+  await runAgent({ config, read }, keys, log, signal, app.transport)
 }
 
 /** Enrols for those repositories in `runner.yaml` that the runner is not enrolled for yet. */

@@ -36,6 +36,7 @@ import { emergencyStop, watchEmergencyStop } from '../state/emergency-stop.ts'
 import { executePlan } from '../workflows/apply/execute-plan.ts'
 import type { LanAccess } from '../workflows/lan-access.ts'
 import type { StoredCluster } from '../workflows/volumes.ts'
+import { type ConfigState, reportedConfig } from './config-watcher.ts'
 
 /** The poll interval while the app is unreachable. It limits load, yet notices recovery within a minute. */
 const RETRY_MS = 10_000
@@ -56,6 +57,8 @@ export interface RunnerDependencies<Lan> {
   readonly version: string
   /** The clusters whose facts to upload although the app has not requested them. */
   readonly outdatedFacts?: () => readonly StoredCluster[]
+  /** The current `runner.yaml` and the access that it gives. Called between jobs, so a job sees one version. */
+  readonly reload?: () => Promise<ConfigState & { readonly lan: LanAccess<Lan> }>
 }
 
 /** A running agent: its dependencies and its open mirrors, by repository. */
@@ -65,7 +68,7 @@ interface Agent<Lan> extends RunnerDependencies<Lan> {
 
 /** Polls the app and runs one job at a time until `signal` aborts. Errors are reported and never end the loop. */
 export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: AbortSignal): Promise<void> {
-  const agent: Agent<Lan> = { ...runner, mirrors: new Map() }
+  let agent: Agent<Lan> = { ...runner, mirrors: new Map() }
   const { client, clock, log } = agent
   const backups = backupTimer({
     clusters: () => appliedClusters({ ...agent, mirror: (repository) => mirrorOf(agent, repository) }),
@@ -78,7 +81,9 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
   while (!signal.aborted) {
     let intervalMs = RETRY_MS
     try {
-      const stopped = emergencyStop(agent.keys) !== undefined
+      const { error: configError, ...reloaded } = (await runner.reload?.()) ?? { error: undefined }
+      agent = { ...agent, ...reloaded }
+      const stopped = emergencyStop(agent.keys) !== undefined || configError !== undefined
       const response = await client.poll({
         wire: WIRE,
         version: agent.version,
@@ -86,7 +91,15 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
         idle: !stopped,
         facts: { ...agent.archive.newest() },
         clusters: agent.config.clusters,
+        ...(runner.reload && { config: reportedConfig(agent, configError) }),
       })
+      // The app may send a job although this runner takes none. It sends the job again when the file is fixed.
+      if (configError !== undefined && (response.job ?? response.rotation) !== undefined)
+        throw new Problem({
+          code: 'runner.config',
+          what: `ignoring a job: ${agent.config.file} is invalid`,
+          retry: 'later',
+        })
       intervalMs = response.paceMs
       if (response.note !== undefined && response.note !== lastNote) log.warn(response.note)
       lastNote = response.note

@@ -2,7 +2,7 @@ import { Problem } from '../../src/core/model/problem.ts'
 import type { Log } from '../../src/ports/log.ts'
 import { actions } from '../workflows/actions.ts'
 import { appClient, type AppTransport } from './app-client.ts'
-import { readRunnerConfig, type RunnerConfig } from '../config.ts'
+import { readRunnerConfig } from '../config.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import { readIdentity, type RunnerIdentity, SIGNING_KEY_FILE } from '../state/identity.ts'
 import { fileKeystore, type Keystore } from '../state/keystore.ts'
@@ -12,6 +12,7 @@ import { holderText, lockFile } from '../state/process-lock.ts'
 import { systemClock } from '../clients/system-clock.ts'
 import { journalOf, lanAccess } from '../workflows/lan-access.ts'
 import { startVolumeTimer } from './volume-timer.ts'
+import { type ConfigSource, type ReadConfig, watchConfig } from './config-watcher.ts'
 
 /** The version reported to the app. */
 export const RUNNER_VERSION = '0.1.0'
@@ -20,15 +21,20 @@ export const RUNNER_VERSION = '0.1.0'
  * Runs the enrolled runner of a `runner.yaml` until `signal` is aborted.
  * @throws Problem `runner.not-enrolled`, `runner.busy`
  */
-export async function startRunner(configFile: string, log: Log, signal: AbortSignal): Promise<void> {
-  const config = readRunnerConfig(configFile)
+export async function startRunner(
+  configFile: string,
+  log: Log,
+  signal: AbortSignal,
+  read: ReadConfig = () => readRunnerConfig(configFile),
+): Promise<void> {
+  const config = await read()
   const keys = fileKeystore(config.state)
   const { identity } = readEnrolment(keys)
   using _ = lockRunner(keys)
   log.info(`runner ${identity.name} is polling ${identity.app} for jobs`, {
     repositories: identity.repositories.map(({ fullName }) => fullName),
   })
-  await runAgent(config, keys, log, signal)
+  await runAgent({ config, read }, keys, log, signal)
 }
 
 function readEnrolment(keys: Keystore): { readonly identity: RunnerIdentity; readonly signingKey: string } {
@@ -46,7 +52,7 @@ function readEnrolment(keys: Keystore): { readonly identity: RunnerIdentity; rea
 
 /** Polls for jobs until `signal` is aborted. The caller holds the lock of {@link lockRunner}. */
 export async function runAgent(
-  config: RunnerConfig,
+  { config, read }: ConfigSource,
   keys: Keystore,
   log: Log,
   signal: AbortSignal,
@@ -55,7 +61,8 @@ export async function runAgent(
   const { identity, signingKey } = readEnrolment(keys)
   const client = await appClient(identity, signingKey, systemClock, transport)
   const archive = factsArchive(keys)
-  await using volumes = startVolumeTimer({ identity, config, keys, archive, clock: systemClock, log })
+  const reload = watchConfig(config, read, { clock: systemClock, log })
+  await using volumes = startVolumeTimer({ identity, config, reload, keys, archive, clock: systemClock, log })
   await runnerLoop<Lan>(
     {
       identity,
@@ -70,6 +77,10 @@ export async function runAgent(
       log,
       version: RUNNER_VERSION,
       outdatedFacts: () => volumes.takeOutdated(),
+      async reload() {
+        const state = await reload()
+        return { ...state, lan: lanAccess(state.config, keys) }
+      },
     },
     signal,
   )

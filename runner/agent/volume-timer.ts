@@ -12,12 +12,15 @@ import type { RunnerIdentity } from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
 import { LOCAL_REPOSITORY } from '../state/stored-clusters.ts'
 import { isListed, listVolumes, openKube, type StoredCluster, volumeMaintenance } from '../workflows/volumes.ts'
+import type { ConfigState } from './config-watcher.ts'
 
 const INTERVAL_MS = 60_000
 
 interface TimerDependencies {
   readonly identity: Pick<RunnerIdentity, 'repositories'>
   readonly config: RunnerConfig
+  /** The current `runner.yaml`, which replaces `config` in each round. */
+  readonly reload?: () => Promise<ConfigState>
   readonly keys: Keystore
   readonly archive: Pick<FactsArchive, 'last'>
   readonly clock: Clock
@@ -46,10 +49,10 @@ export function startVolumeTimer(runner: TimerDependencies): VolumeTimer {
     if (!stop.signal.aborted && lastErrors.get(key) !== text) log.warn(message, { error: text })
     lastErrors.set(key, text)
   }
-  const pass = async (key: string, stored: StoredCluster): Promise<void> => {
+  const pass = async (current: TimerDependencies, key: string, stored: StoredCluster): Promise<void> => {
     const { repository, cluster } = stored
     try {
-      const facts = await maintain(runner, stored, stop.signal)
+      const facts = await maintain(current, stored, stop.signal)
       lastErrors.delete(key)
       if (repository === LOCAL_REPOSITORY) return
       const known = archive.last(repository, cluster)?.kubernetes?.volumes
@@ -63,12 +66,13 @@ export function startVolumeTimer(runner: TimerDependencies): VolumeTimer {
   const running = (async () => {
     while (!stop.signal.aborted) {
       try {
-        for (const stored of managedClusters(runner)) {
+        const current = runner.reload ? { ...runner, config: (await runner.reload()).config } : runner
+        for (const stored of managedClusters(current)) {
           const key = `${stored.repository}/${stored.cluster}`
           if (!passes.has(key))
             passes.set(
               key,
-              pass(key, stored).finally(() => passes.delete(key)),
+              pass(current, key, stored).finally(() => passes.delete(key)),
             )
         }
       } catch (error) {

@@ -6,7 +6,7 @@ import { Problem } from '../../src/core/model/problem.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import { httpsAgent, type Dial } from './https-agent.ts'
-import type { BackupBucket } from '../../src/core/spec/cluster-spec.ts'
+import { isAllowedBucket } from '../../src/core/policy/runner-policy.ts'
 
 /** S3's limit for a single PUT. Larger objects need a multipart upload. */
 export const MAX_OBJECT_BYTES = 5 * 2 ** 30
@@ -127,15 +127,4 @@ function refused(object: URL, status: number, text: string): Problem {
     remedy: 'Check that the bucket exists and that the access key in the Secret may write to it.',
     retry: 'later',
   })
-}
-
-/** `https://s3.example.org/home-etcd` */
-export function bucketAddress({ endpoint, bucket }: BackupBucket): string {
-  return `${endpoint.replace(/\/+$/, '')}/${encodeURIComponent(bucket)}`
-}
-
-/** @param address - A bucket, or an object in it. */
-export function isAllowedBucket(address: string, allowed: readonly string[]): boolean {
-  const { href } = new URL(address)
-  return allowed.some((entry) => `${href}/`.startsWith(`${new URL(entry).href.replace(/\/+$/, '')}/`))
 }

@@ -11,7 +11,7 @@ import { inheritedVmFacts } from './inherited-vms.ts'
 import { keystoreFacts, kubeFacts } from './kube-facts.ts'
 import { machineFacts, providerFacts, readInventories } from './provider-facts.ts'
 import { withPins } from '../host/host-names.ts'
-import { bucketAddress } from '../clients/buckets.ts'
+import { bucketAddress } from '../../src/core/policy/runner-policy.ts'
 import { hasJoined } from '../../src/core/model/membership.ts'
 
 /** Hosts inspected at once. Matches the executor's limit on parallel steps. */

@@ -15,8 +15,6 @@ export interface Provider<Lan> {
   inventory(spec: ClusterSpec, lan: Lan): Promise<Inventory>
   /** True if nothing of the cluster remains on a machine. `facts` is `undefined` if its state is unknown. */
   isDestroyed(machine: Machine, facts: MachineFacts | undefined): boolean
-  /** Why `runner.yaml` forbids the step to use the provider's resources. Empty if it is allowed or uses none. */
-  allowListViolations(step: Step, facts: Facts, allow: RunnerConfig['allow']): readonly string[]
   /** Checks connectivity and permissions. Empty if the spec does not use the provider. */
   doctor(spec: ClusterSpec, lan: Lan, config: RunnerConfig): Promise<readonly Finding[]>
   /** The ownership markers that the provider stores for a machine, or `undefined` if it has no record of the machine. */

@@ -16,9 +16,8 @@ import { readClusterFile } from '../cluster-file.ts'
 import type { GitMirror } from '../../clients/git-mirror.ts'
 import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
 import type { Keystore } from '../../state/keystore.ts'
-import { backupProblems } from '../../workflows/policy/backup-policy.ts'
-import { mirrorProblems } from '../../workflows/policy/mirror-policy.ts'
-import { policyProblems, siteProblems } from '../../workflows/policy/policy.ts'
+import { deniedProblem } from '../../workflows/policy/policy.ts'
+import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
 
 /** A verified job. The runner computed the plan itself, from its own copy of the commit. */
 export interface AcceptedJob {
@@ -153,20 +152,8 @@ export async function acceptJob(
       `the runner computed plan ${planned.plan.digest.slice(0, 12)} for commit ${request.commit.slice(0, 12)}, but the app requested ${request.planDigest.slice(0, 12)}`,
       'Check that the app and the runner are the same version, then comment `/slipway plan`.',
     )
-  // Prefer the plan's violations, which are more specific.
-  const violations = policyProblems(planned.plan, facts, offer.fullName, config)
-  const denied =
-    violations.length > 0
-      ? violations
-      : [
-          ...siteProblems(spec, offer.fullName, config),
-          ...backupProblems(spec, config),
-          ...mirrorProblems(spec, config),
-        ]
-  if (denied.length > 0)
-    throw denied.length === 1
-      ? denied[0]!
-      : rejected('runner.denied', denied.map((problem) => problem.what).join('; '), denied[0]!.remedy ?? '')
+  const denials = jobDenials({ plan: planned.plan, spec, facts }, offer.fullName, config)
+  if (denials.length > 0) throw deniedProblem(denials, config)
   return { request, fence, spec, blueprint: drawn, facts, plan: planned.plan }
 }
 

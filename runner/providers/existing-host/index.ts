@@ -14,7 +14,6 @@ export const existingHost = {
   }),
   // Destroying a cluster skips an optional host that is offline, so such a host counts as done.
   isDestroyed: ({ optional }, facts) => (facts?.host?.reachable === true ? !isInThisCluster(facts.host) : optional),
-  allowListViolations: () => [],
   doctor: hostFindings,
   ownerMarkers: async () => undefined,
   async expectedMacAddress({ target }) {

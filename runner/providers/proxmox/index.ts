@@ -1,5 +1,4 @@
 import type { Provider } from '../../lan/provider.ts'
-import { allowListViolations } from './allow-list.ts'
 import { attachDisks } from './attach-disks.ts'
 import { createVm } from './create-vm.ts'
 import { destroyVm } from './destroy-vm.ts'
@@ -26,7 +25,6 @@ export const proxmox = {
   },
   inventory: proxmoxInventory,
   isDestroyed: (_machine, facts) => facts !== undefined && facts.vm === undefined && facts.hidden !== true,
-  allowListViolations,
   doctor: proxmoxFindings,
   ownerMarkers,
   expectedMacAddress,

@@ -3,9 +3,7 @@ import type { Facts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { Problem, type ProblemFields } from '../../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { backupProblems } from '../policy/backup-policy.ts'
-import { mirrorProblems } from '../policy/mirror-policy.ts'
-import { policyProblems } from '../policy/policy.ts'
+import { deniedProblem } from '../policy/policy.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { systemClock } from '../../clients/system-clock.ts'
 import type { RunnerConfig } from '../../config.ts'
@@ -21,6 +19,7 @@ import { runId, runLocally, type RunView } from './local-run.ts'
 import type { Part } from '../../../src/core/model/step.ts'
 import { maintainVolumes } from '../../cluster/volumes/maintain.ts'
 import { volumeMaintenance } from '../volumes.ts'
+import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
 
 export interface ApplyRequest {
   readonly config: RunnerConfig
@@ -70,11 +69,7 @@ export function localPolicyProblems(
   facts: Facts,
   config: RunnerConfig,
 ): readonly ProblemFields[] {
-  return [
-    ...policyProblems(plan, facts, undefined, config),
-    ...backupProblems(spec, config),
-    ...mirrorProblems(spec, config),
-  ].map((problem) => problem.toJSON())
+  return jobDenials({ plan, spec, facts }, undefined, config).map((denial) => deniedProblem([denial], config).toJSON())
 }
 
 /** Applies a spec without the app: lock, gather facts, plan, check the policy, confirm, execute. */

@@ -12,9 +12,8 @@ import { restartRetention } from '../../state/retention-start.ts'
 import { LOCAL_REPOSITORY } from '../../state/stored-clusters.ts'
 import { lockWriter } from '../../state/writer-lock.ts'
 import { withLan } from '../lan-session.ts'
-import { backupProblems } from '../policy/backup-policy.ts'
-import { mirrorProblems } from '../policy/mirror-policy.ts'
-import { siteProblems } from '../policy/policy.ts'
+import { backupDenials, mirrorDenials } from '../../../src/core/policy/runner-denials.ts'
+import { deniedProblem, siteProblems } from '../policy/policy.ts'
 import { notRunning, type RunningCluster, takeKeysFromCluster } from './inspect-cluster.ts'
 import { type ReachedMachine, reachMachines } from './reach-machines.ts'
 import { backedUpFile, commitKeys, loginKeys, openStaging, stageBackup } from './recovered-keys.ts'
@@ -102,7 +101,9 @@ async function inspect(
       }
       const cluster = await takeKeysFromCluster(lan, backup)
       const { plan, problems } = planWithFacts(spec, cluster.facts)
-      const denied = [...backupProblems(spec, config), ...mirrorProblems(spec, config)].map((one) => one.toJSON())
+      const denied = [...backupDenials(spec, config), ...mirrorDenials(spec, config)].map((one) =>
+        deniedProblem([one], config).toJSON(),
+      )
       const fence = Math.max(...machines.map((machine) => (machine.state === 'reached' ? machine.fence : 0)))
       return { ...cluster, machines, fence, plan, problems: [...problems, ...denied] }
     })

@@ -6,8 +6,8 @@ import { Problem, type ProblemFields } from '../../../src/core/model/problem.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { ageRecipient } from '../../../src/secrets/age.ts'
-import { mirrorProblems } from '../policy/mirror-policy.ts'
-import { policyProblems } from '../policy/policy.ts'
+import { mirrorDenials } from '../../../src/core/policy/runner-denials.ts'
+import { deniedProblem, policyProblems } from '../policy/policy.ts'
 import { openBackup } from '../../backup/archive.ts'
 import { fileStream } from '../../state/backup-directory.ts'
 import { formerControlPlanes } from './former-control-planes.ts'
@@ -106,7 +106,10 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
     }
     const former = await formerControlPlanes(lan, contents, machine, config)
     assertNoFormerControlPlanes(spec.name, former.holding, backup.wipeControlPlaneCommand)
-    const denied = [...policyProblems(whole, observed, undefined, config), ...mirrorProblems(spec, config)]
+    const denied = [
+      ...policyProblems(whole, observed, undefined, config),
+      ...mirrorDenials(spec, config).map((one) => deniedProblem([one], config)),
+    ]
     if (denied.length > 0) return { outcome: 'rejected', problems: denied.map((problem) => problem.toJSON()) }
 
     const proposal: RestoreProposal = {

@@ -9,6 +9,8 @@ import { after } from '../app.ts'
 import type { CurrentDrift } from '../status/current-drift.ts'
 import { stoppedForOutdatedFacts } from '../jobs/decide-next-job.ts'
 import { AWAITING_FACTS } from '../jobs/plan-job.ts'
+import { configError } from '../runners/runner-denials.ts'
+import type { RunnerDocument } from '../state/documents.ts'
 
 /** Something to notify of. */
 export interface Event extends Pick<Notification, 'type' | 'title' | 'text'> {
@@ -108,6 +110,17 @@ export function offlineRunnerEvent(runner: string, lastSeen: Instant): Event {
     occurrence: `${runner} ${lastSeen}`,
     title: `Runner ${runner} is offline`,
     text: `It was last seen at ${formatMinute(lastSeen)}. No job or scheduled backup runs until it is back.`,
+  }
+}
+
+export function misconfiguredRunnerEvent(runner: RunnerDocument): Event | undefined {
+  const text = configError(runner)
+  if (text === undefined) return undefined
+  return {
+    type: 'runner.misconfigured',
+    occurrence: `${runner.id} ${runner.config?.error?.since}`,
+    title: `Runner ${runner.id} has an invalid runner.yaml`,
+    text: sentence(text),
   }
 }
 

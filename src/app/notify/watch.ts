@@ -20,6 +20,7 @@ import {
   driftEvent,
   expiringTokenEvent,
   jobEvent,
+  misconfiguredRunnerEvent,
   offlineRunnerEvent,
   overdueKeyEvent,
   reportTime,
@@ -99,6 +100,8 @@ export const watchRunnerTask: TaskDefinition<z.infer<typeof WATCH_RUNNER.key>> =
   async run(app, { runner, suspected }) {
     const document = (await app.store.get<RunnerDocument>(keys.runner(runner)))?.value
     if (document === undefined || document.revoked !== undefined) return
+    const misconfigured = misconfiguredRunnerEvent(document)
+    if (misconfigured) await notify(app, misconfigured)
     const { lastSeen = document.enrolledAt } = document
     const now = await app.store.now()
     const offlineAt = after(lastSeen, OFFLINE_AFTER_MS)

@@ -19,6 +19,7 @@ import {
 import { keyStatus, appTokenRows, runnerKeyRows } from '../status/key-status.ts'
 import { plannerMismatch } from '../runners/planner-mismatch.ts'
 import { eligibleRunners, enrolledRunners } from '../runners/eligible-runners.ts'
+import { configError } from '../runners/runner-denials.ts'
 
 /** A pull request's run comment: its jobs and the reply to the last command. `undefined` if there is neither. */
 export async function runComment(
@@ -41,7 +42,10 @@ export async function runComment(
       .flatMap(({ lastSeen }) => (lastSeen === undefined ? [] : [lastSeen]))
       .sort((a, b) => (a < b ? -1 : 1))
       .at(-1)
-    const mismatches = runners.flatMap((runner) => plannerMismatch(runner.id, runner.planners) ?? [])
+    const mismatches = runners.flatMap((runner) => {
+      const invalid = configError(runner)
+      return plannerMismatch(runner.id, runner.planners) ?? (invalid === undefined ? [] : `${invalid}.`)
+    })
     const pending = job.state === 'succeeded' || job.state === 'superseded' ? undefined : plan
     if (pending) changes.push(...destructionKeys(pending))
     runs.push({

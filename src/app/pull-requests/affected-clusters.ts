@@ -9,6 +9,7 @@ import type { BundleDifference } from '../repository/bundle-difference.ts'
 import { affectedClusters, type ClusterTree } from '../repository/cluster-tree.ts'
 import type { Derived } from '../repository/derive-cluster.ts'
 import type { KeyTypeMismatch } from '../deploy-keys/deploy-key-records.ts'
+import type { RunnerObjections } from '../runners/runner-denials.ts'
 
 /** A cluster that a pull request touches. */
 export type AffectedCluster = { readonly cluster: string } & (
@@ -40,6 +41,7 @@ export type AffectedCluster = { readonly cluster: string } & (
       readonly unapproved?: readonly string[]
       /** The base branch, if the plan includes its newer changes to the cluster file. */
       readonly mergedWith?: string
+      readonly objections?: RunnerObjections
     }
   | { readonly kind: 'removed' }
 )
@@ -102,6 +104,7 @@ export interface LoadedCluster {
   readonly baseDifference?: BundleDifference | undefined
   readonly otherKeyType?: KeyTypeMismatch | undefined
   readonly mergedWith?: string | undefined
+  readonly objections?: RunnerObjections | undefined
 }
 
 /** Decides what to report for a cluster and which bundle files may be committed. Any problem withholds plan and files. */
@@ -132,6 +135,7 @@ export function planAffectedCluster(loaded: LoadedCluster): {
       ...(orphanedCredentials !== undefined && { orphanedCredentials }),
       ...(changedClasses !== undefined && { changedClasses }),
       ...(otherKeyType && { otherKeyType }),
+      ...(loaded.objections && { objections: loaded.objections }),
       ...(rootChanges.length > 0 && { rootChanges, unapproved }),
       bundleChanges: loaded.baseDifference?.changes ?? [],
       ...(loaded.specChanged === false ? { sameSpec: true } : spec && { values: valuesChanges(previous?.spec, spec) }),

@@ -70,6 +70,7 @@ export function planComment(input: {
       ...manifests,
       ...(entry.rootChanges && { rootChanges: entry.rootChanges }),
       ...warningsOf(entry),
+      ...(entry.objections && { denied: entry.objections.denied }),
       ...(mergedWith !== undefined && { mergedWith }),
       next: nextOf(pull, rules, proposed, derived, entry.unapproved ?? []),
     }
@@ -105,9 +106,11 @@ function warningsOf({
   missingCredentials,
   orphanedCredentials,
   changedClasses,
+  objections,
 }: Extract<AffectedCluster, { readonly kind: 'planned' }>): { readonly warnings?: readonly string[] } {
   const state = spec === undefined || facts === undefined ? undefined : backupState(spec, facts.facts)
   const warnings = [
+    ...(objections?.configErrors ?? []),
     ...(spec && rootChanges ? plainHttpNotes(spec).filter((note) => plan?.notes?.includes(note) !== true) : []),
     ...(emptyApps === undefined ? [] : [emptyAppsWarning(emptyApps)]),
     ...(missingCredentials === undefined ? [] : [missingCredentials]),

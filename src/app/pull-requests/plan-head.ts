@@ -27,6 +27,7 @@ import { deriveMerged } from './derive-merged.ts'
 import { readBudget } from './read-budget.ts'
 import { reviewObjects } from './review-objects.ts'
 import { reviewSecrets } from './review-secrets.ts'
+import { runnerObjections } from '../runners/runner-denials.ts'
 
 /** Clusters that one pull request may touch. Each is read and planned, and a comment holds about this many. */
 const MAX_CLUSTERS = 50
@@ -178,7 +179,13 @@ async function loadCluster(
   const mergedWith = baseChanged ? pull.baseBranch : undefined
   const planned = derived.mergedSpec ?? derived.spec
   const unapproved = pull.fork || !planned ? [] : await unapprovedRootChanges(app, info, planned, facts?.facts)
+  const { plan } = derived
+  const objections =
+    pull.fork || !plan || !planned
+      ? undefined
+      : await runnerObjections(app, info, { plan, spec: planned, facts: facts?.facts })
   return {
+    objections,
     tree,
     derived,
     problems,

@@ -1,7 +1,7 @@
 import type { PollResponse, PollRequest } from '../../core/model/wire.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App } from '../app.ts'
-import { updateDocument, forEachDocument, listAll } from '../state/update-document.ts'
+import { forEachDocument, listAll } from '../state/update-document.ts'
 import { claimJob } from '../jobs/claim-job.ts'
 import { claimRotation } from '../rotation/claim-rotation.ts'
 import {
@@ -26,6 +26,7 @@ import {
 } from './decide-poll.ts'
 import { CHECK_CLUSTER } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
+import { recordCapabilities } from './record-capabilities.ts'
 
 /** Minimum interval between requests for one cluster's facts. Gathering them takes up to a minute. */
 const FACTS_RETRY_MS = 30_000
@@ -118,20 +119,4 @@ async function pollCluster(
 async function reserveFactsRequest(app: App, repo: RepoRef, cluster: string, now: string): Promise<boolean> {
   const key = keys.factsAsked(repo, cluster)
   return (await app.store.put(key, { at: now }, undefined, { expiresAt: after(now, FACTS_RETRY_MS) })) !== undefined
-}
-
-/** Stores what a runner says about itself. Returns true if it has changed. */
-async function recordCapabilities(app: App, runner: RunnerDocument, request: PollRequest): Promise<boolean> {
-  const { version, planners, clusters = ['*'] } = request
-  const isSame = (known: RunnerDocument): boolean =>
-    known.version === version &&
-    String(known.planners) === String(planners) &&
-    String(known.clusters) === String(clusters)
-  if (isSame(runner)) return false
-  await updateDocument<RunnerDocument>(
-    app.store,
-    keys.runner(runner.id),
-    (known) => known && { ...known, version, planners, clusters },
-  )
-  return true
 }

@@ -18,6 +18,7 @@ import {
   StoredRepo,
   StoredRunEvent,
 } from './document-parts.ts'
+import { ReportedConfig } from '../../core/policy/runner-policy.ts'
 
 export { keys } from './document-keys.ts'
 import { Notification } from '../../core/model/notification.ts'
@@ -360,6 +361,8 @@ const RunnerDocument = z.object({
   planners: z.array(z.int()).exactOptional(),
   /** The clusters that it serves, or `*`, as last reported. */
   clusters: Names.exactOptional(),
+  /** What its `runner.yaml` allows, as last reported. */
+  config: ReportedConfig.exactOptional(),
   revoked: Timestamp.exactOptional(),
   /** Against replay: the timestamps of its recent requests by nonce. Requests dated `floor` or earlier are rejected. */
   requests: z.object({ floor: z.number(), nonces: z.array(z.tuple([z.string(), z.number()])) }).exactOptional(),

@@ -29,7 +29,7 @@ export const up: CommandSpec<unknown> = {
     await using app = await serveEmbedded(config, log)
     const tokenFile = environment['SLIPWAY_DASHBOARD_TOKEN_FILE']
     log.info(`the dashboard is at ${app.url}${tokenFile === undefined ? '' : ` and its token is in ${tokenFile}`}`)
-    await runEmbeddedRunner(app, runner, keys, log, interrupted)
+    await runEmbeddedRunner(app, runner, keys, log, interrupted, () => requireRunnerConfig(root, globals, terminal))
     return 0
   },
 }

@@ -12,6 +12,9 @@ import { writeFileAtomic } from '../secrets/file-io.ts'
 import { openWorkspace, type ParsedCluster, readBuildable, type Workspace } from './clusters.ts'
 import { factsSource, readFacts } from './facts-source.ts'
 import { findRunnerConfig } from './runner-file.ts'
+import { jobDenials, siteDenials } from '../../core/policy/runner-denials.ts'
+import type { Denial } from '../../core/policy/runner-policy.ts'
+import { describeDenial, linesToAllow } from '../../core/report/denials.ts'
 
 export interface EditOptions {
   readonly facts?: string
@@ -24,7 +27,7 @@ export const EDIT_COMMAND = {
     ['--facts <source>', "Source of facts for the plan's headline: `live`, `none` or a JSON file, as for `plan`"],
     ['--dry-run', 'Print the new file instead of writing it'],
   ],
-  output: '{ cluster: string, file: string, changed: boolean, headline?: string, text?: string }',
+  output: '{ cluster: string, file: string, changed: boolean, headline?: string, denied?: string[], text?: string }',
   exits: { 0: 'the file was changed, or already had this content', 1: 'error; the file is unchanged' },
 } as const
 
@@ -62,9 +65,24 @@ export async function editCluster(
   }
   if (changed) writeFileAtomic(path, Buffer.from(text), undefined, original)
   print(changed ? `~ ${file}\n` : `· ${file} (unchanged)\n`)
-  const summary = await planHeadline(call, workspace, after.spec, { changes: changesBundle(before.spec, after.spec) })
-  print(`${cluster}: ${summary}\n\nNext: ${invocation} plan ${cluster}\n`)
-  json({ cluster, file, changed, headline: summary })
+  const {
+    summary,
+    denials = [],
+    runnerFile,
+  } = await planHeadline(call, workspace, after.spec, { changes: changesBundle(before.spec, after.spec) })
+  print(`${cluster}: ${summary}\n\n`)
+  if (denials.length > 0)
+    print(
+      `! The runner would deny this plan. To allow it, add these entries to ${runnerFile}, and keep those that it has:\n\n${linesToAllow(denials).replace(/^(?=.)/gm, '    ')}\n`,
+    )
+  print(`Next: ${invocation} plan ${cluster}\n`)
+  json({
+    cluster,
+    file,
+    changed,
+    headline: summary,
+    ...(denials.length > 0 && { denied: denials.map(describeDenial) }),
+  })
   return 0
 }
 
@@ -74,15 +92,23 @@ async function planHeadline(
   { copy }: Workspace,
   spec: ClusterSpec,
   beyond: BeyondPlan,
-): Promise<string> {
+): Promise<{ readonly summary: string; readonly denials?: readonly Denial[]; readonly runnerFile?: string }> {
+  let site = {}
   try {
     const config = await findRunnerConfig(copy.root, call.globals, call.terminal)
+    // The runner does not inspect an address that it may not reach, and then there is no plan to check.
+    if (config !== undefined) site = { denials: siteDenials(spec, undefined, config), runnerFile: config.file }
     const source = factsSource(call.options.facts, config, call.terminal)
-    const { plan, problems } = planWithFacts(spec, await readFacts(source, spec))
-    if (plan === undefined) return `no plan: ${problems.map(({ what }) => what).join('; ')}`
+    const facts = await readFacts(source, spec)
+    const { plan, problems } = planWithFacts(spec, facts)
+    if (plan === undefined) return { ...site, summary: `no plan: ${problems.map(({ what }) => what).join('; ')}` }
     const summary = headline(plan, beyond)
-    return source.from === 'none' ? `${summary} (no machines were inspected)` : summary
+    return {
+      ...site,
+      summary: source.from === 'none' ? `${summary} (no machines were inspected)` : summary,
+      ...(config && { denials: jobDenials({ plan, spec, facts }, undefined, config) }),
+    }
   } catch (error) {
-    return `no plan: ${asProblem(error).what}`
+    return { ...site, summary: `no plan: ${asProblem(error).what}` }
   }
 }

@@ -12,6 +12,7 @@ export const Notification = z.object({
     'plan.waiting',
     'cluster.drifted',
     'runner.offline',
+    'runner.misconfigured',
     'backup.overdue',
     'key.overdue',
     'certificate.expiring',

@@ -2,6 +2,7 @@ import * as z from 'zod'
 import { CREDENTIAL_ACTIONS } from '../rotation/credential.ts'
 import { IDENTITY_ACTIONS } from '../rotation/age-key.ts'
 import { RUNNER_ACTIONS } from '../rotation/deploy-key.ts'
+import { ReportedConfig } from '../policy/runner-policy.ts'
 
 /**
  * The version of the runner protocol: JSON over HTTPS, always initiated by the runner. Every request except enrollment
@@ -162,6 +163,8 @@ export const PollRequest = z.strictObject({
   facts: z.record(z.string(), Hex64),
   /** The clusters that its `runner.yaml` lists, or `*`. Older runners omit this. */
   clusters: z.array(z.string()).optional(),
+  /** What its `runner.yaml` allows. Older runners omit this. */
+  config: ReportedConfig.optional(),
 })
 export const PollResponse = z.strictObject({
   job: SignedJob.optional(),

@@ -1,10 +1,11 @@
 import type { Facts } from '../model/facts.ts'
 import type { ProblemFields } from '../model/problem.ts'
-import type { StepFields, StepId } from '../model/step.ts'
+import type { Step, StepFields, StepId } from '../model/step.ts'
 import type { Instance, LeavingMachine, MachineView, PlanContext, Presence } from '../planner/context.ts'
 import type { PlanDraft } from '../planner/draft.ts'
 import type { BuiltSpec, Machine } from '../spec/cluster-spec.ts'
 import type { ProviderSpec } from './provider-spec.ts'
+import type { Denial, RunnerPolicy } from '../policy/runner-policy.ts'
 
 /**
  * Where machines come from. A provider delivers machines that accept SSH; everything after that is the planner's and the
@@ -56,4 +57,6 @@ export interface Infrastructure {
   plan(context: PlanContext, draft: PlanDraft): void
   /** Notes for the plan: one sentence each, without a final period. */
   notes(context: PlanContext): readonly string[]
+  /** The provider's resources that a step uses and `runner.yaml` does not allow. */
+  denials(step: Step, facts: Facts, allow: RunnerPolicy['allow']): readonly Denial[]
 }

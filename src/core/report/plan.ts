@@ -22,6 +22,7 @@ import { problemList } from './problem.ts'
 import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
 import type { ValuesChange } from '../values.ts'
 import { describeUnchangedSpec, valuesSection } from './bundle-causes.ts'
+import { denialSection, type RunnerDenials } from './denials.ts'
 
 /** What the user must do to apply the plan. The policy decides it, and the `Next:` line shows it. */
 export type Next =
@@ -60,6 +61,8 @@ export interface ClusterPlanReport {
   readonly durations?: StepDurations
   /** Warnings unrelated to this change: one sentence each, without final punctuation. */
   readonly warnings?: readonly string[]
+  /** What runners would deny, according to the `runner.yaml` that they last reported. */
+  readonly denied?: readonly RunnerDenials[]
   /** The branch whose newer changes to the cluster file were merged in before planning. */
   readonly mergedWith?: string
   /** The pull request deletes the cluster file. */
@@ -132,6 +135,7 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     title,
     ...destroys(plan),
     rootSection(input.rootChanges ?? []),
+    ...(input.denied ?? []).map(denialSection),
     openingParagraph(plan, input.durations ?? {}),
     ...(plan.steps.length === 0 ? [] : [table(plan, depth)]),
     ...(depth === 'everything' || depth === 'without contents' ? [steps(plan)] : []),
@@ -335,7 +339,8 @@ function explainOrder(plan: PlanView, durations: StepDurations): string {
 }
 
 function nextLine(input: ClusterPlanReport, noun: string): string {
-  const line = nextAfterApproval(input, noun)
+  const isDenied = (input.denied?.length ?? 0) > 0 && input.next.kind !== 'blocked'
+  const line = `${isDenied ? 'edit `runner.yaml` as shown above; the runner rereads it, and this comment is updated. Then ' : ''}${nextAfterApproval(input, noun)}`
   return (input.manifests?.losses.length ?? 0) > 0 && input.next.kind !== 'fork' && input.next.kind !== 'blocked'
     ? `review the deletions above. Once the check passes, ${line}`
     : line

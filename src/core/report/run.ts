@@ -34,7 +34,7 @@ export interface ClusterRunReport {
   readonly runnerSeen?: Instant
   /** The number of runners that may claim this job. */
   readonly runners: number
-  /** One explanation for each of those runners whose planner version is not the app's. */
+  /** One explanation for each of those runners whose planner version is not the app's, or whose `runner.yaml` is invalid. */
   readonly plannerMismatches?: readonly string[]
   /** The runner that holds the lease was revoked and cannot resume. */
   readonly holderRevoked?: boolean
@@ -307,7 +307,7 @@ function failureParagraphs(
 function nextAfterFailure(remedy: string | undefined, revert: string): string {
   const resume = `comment \`/slipway apply\` to resume, or ${revert}`
   if (remedy === undefined) return resume
-  return `${plainText(remedy)} ${remedy.includes('/slipway apply') ? `Or ${revert}` : `Then ${resume}`}`
+  return `${plainText(remedy, MAX_PROBLEM_TEXT)} ${remedy.includes('/slipway apply') ? `Or ${revert}` : `Then ${resume}`}`
 }
 
 function describeNotStarted(steps: ClusterRunReport['steps'], progress: Progress): string {

@@ -11,6 +11,7 @@ import { signedResponseText, type EventsResponse, type PollResponse, signedText 
 import { buildHandler } from '../../../src/http/handler.ts'
 import { jobText, newSigningKey, type Signer, signerFrom, verifySignature } from '../../../src/secrets/signing.ts'
 import type { Harness } from './harness.ts'
+import type { ReportedConfig } from '../../../src/core/policy/runner-policy.ts'
 
 export const GIT_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDmNnzyqDGrWQSGRz6JYCJFOKIGHsXeoaEXBnNGiCJmw'
 
@@ -31,6 +32,7 @@ export interface FakeRunner {
     readonly idle?: boolean
     readonly planners?: readonly number[]
     readonly clusters?: readonly string[]
+    readonly config?: ReportedConfig
   }): Promise<Answer<PollResponse>>
   /** Polls and returns the job, after verifying its signature. */
   take(): Promise<{ order: JobRequest; fence: number }>
@@ -94,6 +96,7 @@ export async function enrolledAt(
         idle: options.idle ?? true,
         facts: newest,
         clusters: options.clusters,
+        config: options.config,
       }),
     async take() {
       const { body } = await runner.poll()

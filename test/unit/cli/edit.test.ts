@@ -97,6 +97,21 @@ describe('config', () => {
 })
 
 describe('node', () => {
+  test('add prints the entries that runner.yaml lacks', async () => {
+    const { run, folder } = repository()
+    const lab = "{ kind: proxmox, url: 'https://pve.lan', tokenFile: token, tls: { check: system } }"
+    const allow = `{ vmids: [401-414], nodes: [pve1, pve2], storages: [local, local-lvm], bridges: [vmbr0], steps: all,
+      hosts: [10.4.0.0/28, 10.4.0.16/29, 10.4.0.24, 100.101.1.1] }`
+    writeFileSync(join(folder, 'runner.yaml'), `clusters: [home]\nconnections: { lab: ${lab} }\nallow: ${allow}\n`, {
+      mode: 0o600,
+    })
+    const { status, out } = await run('node', 'add', 'home', 'w-5', '--facts', 'none')
+    expect([status, out]).toEqual([
+      0,
+      expect.stringContaining("    allow:\n      vmids: ['415']\n      hosts: [10.4.0.25]\n\n"),
+    ])
+  })
+
   test('add copies a VM with the next id and address, and remove restores the file', async () => {
     const { run, read } = repository()
     const { out } = await run('node', 'add', 'home', 'big', '--memory', '32GiB', '--label', 'tier=a', 'size=1')

@@ -90,3 +90,20 @@ test.each(['https://app.invalid', 'http://localhost:8080', 'http://127.0.0.2', '
     await expect(clientOf(app)).resolves.toBeDefined()
   },
 )
+
+test('polls without its policy if the app is too old to accept it', async () => {
+  const bodies: object[] = []
+  const identity = { app: 'https://app.test', runner: 'r1', appKey: ours.publicKey }
+  const client = await appClient(identity, await newSigningKey(), systemClock, async (_url, { body, headers }) => {
+    const request = JSON.parse(body as string) as object
+    bodies.push(request)
+    if ('config' in request)
+      return Response.json({ problem: { code: 'wire.malformed', what: 'config', retry: 'never' } }, { status: 400 })
+    const text = JSON.stringify({ factsWanted: [], paceMs: 1_000 })
+    const nonce = new Headers(headers).get('slipway-nonce') ?? ''
+    const signature = await ours.sign(signedResponseText({ nonce, status: 200, bodySha256: sha256(text) }))
+    return new Response(text, { headers: { 'slipway-signature': signature } })
+  })
+  await client.poll({ idle: true, config: {} } as Parameters<typeof client.poll>[0])
+  expect(bodies).toEqual([{ idle: true, config: {} }, { idle: true }])
+})

@@ -1,12 +1,12 @@
 import {
   type BackupDirectory,
-  bucketAddress,
   fileBackups,
   fileKeystore,
   invalidRecords,
   mebibytes,
   repositoriesOf,
 } from '../../../../runner/index.ts'
+import { bucketAddress } from '../../../core/policy/runner-policy.ts'
 import type { BackupBucket } from '../../../core/spec/cluster-spec.ts'
 import { openWorkspace, readClusters } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'

@@ -3,7 +3,7 @@ import { resolveWorkingDirectory } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import { serviceLog } from '../../output/service-log.ts'
-import { startRunner } from '../../../../runner/index.ts'
+import { type RunnerConfig, startRunner } from '../../../../runner/index.ts'
 
 export const runnerStart: CommandSpec<unknown> = {
   details:
@@ -12,8 +12,9 @@ export const runnerStart: CommandSpec<unknown> = {
   exits: { 0: 'stopped by a signal', 1: 'not enrolled, already running, or runner.yaml is invalid' },
   async run({ globals, terminal }) {
     const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
-    const config = await requireRunnerConfig(root, globals, terminal)
-    await startRunner(config.file, serviceLog(terminal, globals.json), terminal.interrupted)
+    // Git overwrites an ignored file on checkout, so every reload checks again that the file is untracked.
+    const read = (): Promise<RunnerConfig> => requireRunnerConfig(root, globals, terminal)
+    await startRunner((await read()).file, serviceLog(terminal, globals.json), terminal.interrupted, read)
     return 0
   },
 }

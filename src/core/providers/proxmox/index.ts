@@ -10,6 +10,7 @@ import { checkMachine, preflightDestroy, proxmoxPreflight } from './preflight.ts
 import { proxmoxSpec } from './spec.ts'
 import { vmView } from './vm-view.ts'
 import { isInThisCluster } from '../../model/membership.ts'
+import { proxmoxDenials } from './allow-list.ts'
 
 export const proxmox: Provider<VirtualMachine> = {
   spec: proxmoxSpec,
@@ -70,5 +71,6 @@ export const proxmox: Provider<VirtualMachine> = {
     preflightDestroy,
     plan: planProxmox,
     notes: proxmoxNotes,
+    denials: proxmoxDenials,
   },
 }

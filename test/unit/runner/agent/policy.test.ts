@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { backupProblems } from '../../../../runner/workflows/policy/backup-policy.ts'
-import { mirrorProblems, mirrorWarnings } from '../../../../runner/workflows/policy/mirror-policy.ts'
+import { backupDenials, mirrorDenials } from '../../../../src/core/policy/runner-denials.ts'
+import { mirrorWarnings } from '../../../../runner/workflows/policy/mirror-policy.ts'
 import { policyProblems, siteProblems } from '../../../../runner/workflows/policy/policy.ts'
 import { readRunnerConfig } from '../../../../runner/config.ts'
 import { type Facts, noFacts, type VmFacts } from '../../../../src/core/model/facts.ts'
@@ -164,7 +164,7 @@ const backedUp = (recipient: string, lifecycle: 'keep' | 'destroy' = 'keep') =>
 function ofBackups(allow: string, spec = backedUp(MINE), repositories = '[jane/homelab]'): readonly string[] {
   const file = join(folder, 'runner.yaml')
   writeFileSync(file, `repositories: ${repositories}\nallow: { ${allow} }\n`, { mode: 0o600 })
-  return backupProblems(spec, readRunnerConfig(file)).map(({ what }) => what)
+  return backupDenials(spec, readRunnerConfig(file)).map(({ what }) => what)
 }
 
 test('denies a bucket until runner.yaml lists it', () => {
@@ -196,7 +196,7 @@ describe('allow.mirrors', () => {
     writeFileSync(file, `allow: { ${allow} }\n`, { mode: 0o600 })
     const spec = { ...homeSpec(), mirrors: { ...homeSpec().mirrors, containerImages: { 'docker.io': url } } }
     const config = readRunnerConfig(file)
-    return { denied: mirrorProblems(spec, config).length, warnings: mirrorWarnings(spec, config).length }
+    return { denied: mirrorDenials(spec, config).length, warnings: mirrorWarnings(spec, config).length }
   }
 
   test.each([

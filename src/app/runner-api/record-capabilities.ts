@@ -1,0 +1,35 @@
+import { canonical } from '../../core/canonical.ts'
+import type { PollRequest } from '../../core/model/wire.ts'
+import type { App } from '../app.ts'
+import { keys, type OpenPullRequestDocument, type RunnerDocument } from '../state/documents.ts'
+import { listAll, updateDocument } from '../state/update-document.ts'
+import { replanPullRequestTask } from '../sync/sync-pull-request.ts'
+import { scheduleTask } from '../tasks/task.ts'
+import { scheduleWatch, WATCH_RUNNER } from '../tasks/watch-tasks.ts'
+
+/** Stores what a runner says about itself. Returns true if it has changed. */
+export async function recordCapabilities(app: App, runner: RunnerDocument, request: PollRequest): Promise<boolean> {
+  const { version, planners, clusters = ['*'], config } = request
+  const sameConfig = canonical(runner.config ?? null) === canonical(config ?? null)
+  const isSame =
+    sameConfig &&
+    runner.version === version &&
+    String(runner.planners) === String(planners) &&
+    String(runner.clusters) === String(clusters)
+  if (isSame) return false
+  await updateDocument<RunnerDocument>(app.store, keys.runner(runner.id), (known) => {
+    if (known === undefined) return undefined
+    const { config: _, ...rest } = known
+    return { ...rest, version, planners, clusters, ...(config && { config }) }
+  })
+  if (!sameConfig) await replanOpenPullRequests(app, runner)
+  if (config?.error) await scheduleWatch(app, WATCH_RUNNER, { runner: runner.id })
+  return true
+}
+
+/** Their comments say what this runner would deny. */
+async function replanOpenPullRequests(app: App, { repositories }: RunnerDocument): Promise<void> {
+  for (const repo of repositories)
+    for (const { value } of await listAll<OpenPullRequestDocument>(app.store, keys.openPulls(repo)))
+      if (value.clusters.length > 0) await scheduleTask(app, replanPullRequestTask, { repo, number: value.number })
+}

@@ -1,0 +1,156 @@
+import type { Facts } from '../model/facts.ts'
+import type { Plan } from '../model/plan.ts'
+import { hasRole, IMPACTS, type PlannedStep } from '../model/step.ts'
+import { getOwn } from '../planner/context.ts'
+import { infrastructures } from '../providers/index.ts'
+import type { ClusterSpec } from '../spec/cluster-spec.ts'
+import { mirrorUrls } from './root-access.ts'
+import {
+  allowedHost,
+  allowedMirror,
+  bucketAddress,
+  type Denial,
+  isAllowedBucket,
+  notListed,
+  type RunnerPolicy,
+} from './runner-policy.ts'
+
+/**
+ * Everything that `runner.yaml` denies of a job, each once, so that the file needs only one edit. The runner enforces
+ * this; the app and the CLI call it to warn earlier.
+ * @param repository - `owner/name`. Absent without an app.
+ */
+export function jobDenials(
+  { plan, spec, facts }: { readonly plan: Plan; readonly spec: ClusterSpec; readonly facts: Facts },
+  repository: string | undefined,
+  policy: RunnerPolicy,
+): readonly Denial[] {
+  const all = [
+    ...planDenials(plan, facts, repository, policy),
+    ...siteDenials(spec, repository, policy),
+    ...backupDenials(spec, policy),
+    ...mirrorDenials(spec, policy),
+  ]
+  return [...Map.groupBy(all, ({ setting, value }) => `${setting} ${value}`).values()].flatMap(([first]) => first ?? [])
+}
+
+/**
+ * Checks every step of a plan. Anything that is not listed is denied.
+ * @param facts - The facts that the plan was made from. They locate the existing VMs and disks.
+ */
+export function planDenials(
+  plan: Plan,
+  facts: Facts,
+  repository: string | undefined,
+  policy: RunnerPolicy,
+): readonly Denial[] {
+  const denials = [...clusterDenials(plan.cluster, repository, policy)]
+  for (const planned of plan.steps) {
+    const distinct = new Map(stepDenials(planned, facts, policy).map((denial) => [denial.what, denial]))
+    for (const denial of distinct.values()) denials.push({ ...denial, step: planned.id })
+  }
+  const destroyed = plan.steps.filter(({ step }) => hasRole(step.kind, 'destroy')).length
+  const { destroys } = policy.allow
+  if (destroyed > destroys)
+    denials.push({
+      what: `it destroys ${destroyed} machines, \`allow.destroys\` is ${destroys}`,
+      setting: 'allow.destroys',
+      value: destroyed,
+    })
+  return denials
+}
+
+/** Checks a cluster before gathering facts, which involves logging in to its machines. */
+export function siteDenials(
+  { name, machines }: Pick<ClusterSpec, 'name' | 'machines'>,
+  repository: string | undefined,
+  policy: RunnerPolicy,
+): readonly Denial[] {
+  const hosts = machines
+    .filter(({ address, hostName }) => address !== hostName && !allowedHost(address, policy.allow.hosts))
+    .map((machine) => notListed('allow.hosts', machine.address, `${machine.name}: ${machine.address}`))
+  return [...clusterDenials(name, repository, policy), ...hosts]
+}
+
+function clusterDenials(cluster: string, repository: string | undefined, policy: RunnerPolicy): readonly Denial[] {
+  const denials: Denial[] = []
+  if (repository !== undefined && !policy.repositories.includes(repository))
+    denials.push(notListed('repositories', repository, `repository "${repository}"`))
+  if (!policy.clusters.includes('*') && !policy.clusters.includes(cluster))
+    denials.push(notListed('clusters', cluster, `cluster "${cluster}"`))
+  return denials
+}
+
+function stepDenials({ step, impact }: PlannedStep, facts: Facts, policy: RunnerPolicy): readonly Denial[] {
+  const { allow, connections } = policy
+  const denials: Denial[] = []
+  if (allow.steps !== 'all' && !allow.steps.includes(step.kind))
+    denials.push({
+      what: `steps of kind ${step.kind} are not in \`allow.steps\``,
+      setting: 'allow.steps',
+      value: step.kind,
+    })
+  // `allow.destroys` limits the steps that destroy.
+  if (IMPACTS.indexOf(impact) > IMPACTS.indexOf(allow.impact) && !hasRole(step.kind, 'destroy'))
+    denials.push({
+      what: `its impact is ${impact}, \`allow.impact\` is ${allow.impact}`,
+      setting: 'allow.impact',
+      value: impact,
+    })
+  if ('connection' in step) {
+    const kind = step.kind === 'join-tailnet' ? 'tailnet' : 'proxmox'
+    if (getOwn(connections, step.connection)?.kind !== kind)
+      denials.push({
+        what: `there is no connection "${step.connection}" of kind ${kind}`,
+        setting: 'connections',
+        value: step.connection,
+      })
+  }
+  for (const infrastructure of infrastructures) denials.push(...infrastructure.denials(step, facts, allow))
+  const assigned = 'address' in step ? (step.address.split('/')[0] ?? '') : undefined
+  const target = 'target' in step ? step.target?.address : undefined
+  // A host name is checked when it is resolved, and the SSH client dials only addresses.
+  const dialled = target !== undefined && /(?:^|\.)[a-z][^.]*$/.test(target) ? undefined : target
+  for (const address of [assigned, dialled])
+    if (address !== undefined && !allowedHost(address, allow.hosts)) denials.push(notListed('allow.hosts', address))
+  return denials
+}
+
+type BackupPolicy = Pick<RunnerPolicy, 'allow' | 'repositories'>
+
+/** Checks a spec's backup recipients and bucket. A cluster that is being destroyed is no longer backed up. */
+export function backupDenials(
+  spec: Pick<ClusterSpec, 'name' | 'backup' | 'lifecycle'>,
+  policy: BackupPolicy,
+): readonly Denial[] {
+  if (spec.lifecycle === 'destroy') return []
+  const denials = [...recipientDenials(spec, policy)]
+  const s3 = spec.backup?.etcd.s3
+  const bucket = s3 && bucketAddress(s3)
+  if (bucket !== undefined && !isAllowedBucket(bucket, policy.allow.buckets))
+    denials.push(notListed('allow.buckets', bucket, `backups of ${spec.name} may not be copied to ${bucket}, which`))
+  return denials
+}
+
+/**
+ * A backup contains the key that this runner uses to log in to all its machines. With one repository, its maintainers
+ * control those machines anyway. With several, one repository must not gain access to another's machines by adding a
+ * recipient.
+ */
+export function recipientDenials(
+  { name, backup }: Pick<ClusterSpec, 'name' | 'backup'>,
+  { allow: { backupRecipients }, repositories }: BackupPolicy,
+): readonly Denial[] {
+  if (repositories.length <= 1 && backupRecipients.length === 0) return []
+  return (backup?.etcd.recipients ?? [])
+    .filter((recipient) => !backupRecipients.includes(recipient))
+    .map((key) => notListed('allow.backupRecipients', key, `backups of ${name} may not be encrypted to ${key}, which`))
+}
+
+/** Checks a spec's mirrors. Destroying a cluster downloads nothing. */
+export function mirrorDenials(spec: ClusterSpec, { allow: { mirrors } }: RunnerPolicy): readonly Denial[] {
+  if (mirrors === undefined || spec.lifecycle === 'destroy') return []
+  return mirrorUrls(spec)
+    .filter(({ url }) => !allowedMirror(url, mirrors))
+    .map(({ section, url }) => notListed('allow.mirrors', url, `${url} (\`mirrors.${section}\`)`))
+}
