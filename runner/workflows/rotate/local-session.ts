@@ -17,6 +17,14 @@ export async function withLocalRotation<T>(
   spec: ClusterSpec,
   work: (lan: Lan, keys: Keystore) => Promise<T>,
 ): Promise<T> {
+  if (spec.gitops.existing !== undefined)
+    throw new Problem({
+      code: 'rotation.needs-app',
+      what: `rotating the keys of an engine that Slipway did not install requires the app`,
+      remedy:
+        "Set SLIPWAY_ADMIN_URL, or run this on the app's host with its settings. `slipway up` runs the app locally.",
+      retry: 'never',
+    })
   const keys = fileKeystore(config.state)
   using lock = lockWriter(keys, spec.name, systemClock.now())
   return await withLan(config, spec, { fence: lock.fence, repository: LOCAL_REPOSITORY }, (lan) => {

@@ -8,10 +8,7 @@ import { awaitAccess, hasAccess } from '../../cluster/gitops/await-access.ts'
 import { writeRecord } from '../../cluster/gitops/record.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { pending } from '../../clients/wait-for.ts'
-import { pollRotation } from './poll-rotation.ts'
-
-/** An engine picks up a fetch request within seconds. After this long, the request was lost and is repeated. */
-const REPEAT_REQUEST_MS = 300_000
+import { pollRotation, REPEAT_REQUEST_MS } from './poll-rotation.ts'
 
 /** The result of a successful action. */
 export type DeployKeyResult = Extract<

@@ -201,7 +201,7 @@ export async function checkApplied(commit: string, mirror: GitMirror, lan: Lan):
 }
 
 /** True if the engine's commit contains `commit`. If the mirror lacks it, it is newer than the last fetch. */
-function containsCommit(later: string, commit: string, mirror: GitMirror): Promise<boolean> {
+export function containsCommit(later: string, commit: string, mirror: GitMirror): Promise<boolean> {
   return mirror.isAncestor(commit, later).catch(async () => {
     await mirror.fetch()
     return mirror.isAncestor(commit, later)
@@ -222,7 +222,7 @@ function pairOf({ act, old, fresh }: IdentityTask): { readonly old: string; read
   })
 }
 
-function otherIdentity(lan: Lan, fresh: string): Problem {
+export function otherIdentity(lan: Lan, fresh: string): Problem {
   return new Problem({
     code: 'rotation.other-identity',
     what: `this runner has no identity for recipient ${fresh} of ${lan.spec.name}`,

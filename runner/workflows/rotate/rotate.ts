@@ -1,8 +1,12 @@
 import { CREDENTIAL_ACTIONS, type CredentialAction } from '../../../src/core/rotation/credential.ts'
 import { IDENTITY_ACTIONS, type IdentityAction } from '../../../src/core/rotation/age-key.ts'
 import type { RotationTaskRequest, RotationResult } from '../../../src/core/model/wire.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { assertFlux } from '../../../src/core/rotation/existing-engine.ts'
 import type { GitMirror } from '../../clients/git-mirror.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { rotateExistingAgeKey } from './existing-flux/age-key.ts'
+import { rotateExistingDeployKey } from './existing-flux/deploy-key.ts'
 import { rotateCredential } from './rotate-credential.ts'
 import { rotateDeployKey } from './rotate-deploy-key.ts'
 import { rotateIdentity } from './rotate-identity.ts'
@@ -16,6 +20,7 @@ export interface RotationContext {
 
 /** Performs one action of any kind of rotation. @throws Problem if the rotation cannot continue. */
 export function rotate(request: RotationTaskRequest, context: RotationContext, lan: Lan): Promise<RotationResult> {
+  if (request.existing === true || lan.spec.gitops.existing !== undefined) return rotateExisting(request, context, lan)
   const { id, act, fingerprint, stamp, old, fresh, commit, component = '' } = request
   const { mirror, signal } = context
   if (isIdentityAction(act))
@@ -44,6 +49,27 @@ export function rotate(request: RotationTaskRequest, context: RotationContext, l
     },
     lan,
   )
+}
+
+async function rotateExisting(
+  request: RotationTaskRequest,
+  context: RotationContext,
+  lan: Lan,
+): Promise<RotationResult> {
+  const { act } = request
+  const { name, gitops } = lan.spec
+  if (request.existing !== true || gitops.existing === undefined || isCredentialAction(act))
+    throw new Problem({
+      code: 'rotation.order',
+      what: `the rotation and the applied spec of ${name} disagree on whether Slipway installed its engine`,
+      remedy: `Comment \`/slipway apply ${name}\` to apply the merged spec.`,
+      retry: 'later',
+    })
+  assertFlux(name, gitops.existing)
+  const flux = { lan, kube: await lan.kube(), root: gitops.existing }
+  return isIdentityAction(act)
+    ? rotateExistingAgeKey({ ...request, ...context, act }, flux)
+    : rotateExistingDeployKey({ ...request, ...context, act }, flux)
 }
 
 function isIdentityAction(act: RotationTaskRequest['act']): act is IdentityAction {

@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
+import { AGE_RECIPIENT } from '../../core/rotation/age-key.ts'
 import { shortFingerprint } from '../../core/rotation/deploy-key.ts'
 import type { RepoInfo, RepoRef } from '../../ports/forge.ts'
 import type { Store } from '../../ports/store.ts'
@@ -7,9 +8,9 @@ import type { App } from '../app.ts'
 import { findRepositories } from '../repository/find-repositories.ts'
 import { requestIdentityRotation } from '../rotation/age-key.ts'
 import { requestCredentialRotation } from '../rotation/credential.ts'
-import { keyInUse, requestRotation } from '../rotation/deploy-key.ts'
+import { requestRotation } from '../rotation/deploy-key.ts'
 import { appTokenRows, keyStatus, runnerKeyRows } from '../status/key-status.ts'
-import { revokeDeployKey } from '../rotation/revoke-deploy-key.ts'
+import { keyToRevoke, revokeDeployKey } from '../rotation/revoke-deploy-key.ts'
 import { createToken, revokeRunner } from '../runner-api/enroll-runner.ts'
 import { type ClusterDocument, keys, type LogDocument } from '../state/documents.ts'
 import { clusterStatus, runnerStatus } from '../status/status.ts'
@@ -124,14 +125,20 @@ const operations = {
   }),
 
   'rotate-key': operation(
-    z.strictObject({ cluster: z.string(), secrets: z.boolean().optional(), credential: z.string().optional() }),
-    async (context, { cluster, secrets, credential }) => {
+    z.strictObject({
+      cluster: z.string(),
+      secrets: z.boolean().optional(),
+      credential: z.string().optional(),
+      remove: z.string().regex(AGE_RECIPIENT).optional(),
+    }),
+    async (context, { cluster, secrets, credential, remove }) => {
       const app = await context.app()
       const repo = await findCluster(app.store, cluster)
       const cause = { kind: 'person', login: ADMINISTRATOR } as const
       if (credential !== undefined)
         return { asked: await requestCredentialRotation(app, repo, cluster, credential, cause) }
-      return { asked: await (secrets === true ? requestIdentityRotation : requestRotation)(app, repo, cluster, cause) }
+      if (secrets === true) return { asked: await requestIdentityRotation(app, repo, cluster, cause, remove) }
+      return { asked: await requestRotation(app, repo, cluster, cause) }
     },
   ),
 
@@ -141,7 +148,7 @@ const operations = {
     async (context, { cluster, confirm }) => {
       const app = await context.app()
       const repo = await findCluster(app.store, cluster)
-      const { fingerprint } = await keyInUse(app, repo, cluster)
+      const fingerprint = await keyToRevoke(app, repo, cluster)
       const code = shortFingerprint(fingerprint)
       const cause = { kind: 'compromise', login: ADMINISTRATOR } as const
       const result = confirm === code ? await revokeDeployKey(app, repo, cluster, fingerprint, cause) : null

@@ -25,7 +25,7 @@ export async function executeCommand(
   const { author, pull: number } = context
   if (command.kind === 'unknown') {
     return [
-      'Unknown command. `/slipway` accepts `plan`, `apply`, `status`, `cancel` and `rotate keys|secrets|credentials` with optional cluster names, and `destroy` and `revoke keys` with one cluster name.',
+      'Unknown command. `/slipway` accepts `plan`, `apply`, `status`, `cancel` and `rotate keys|secrets|credentials` with optional cluster names, and `destroy`, `revoke keys` and `rotate secrets CLUSTER remove RECIPIENT` with one cluster name.',
     ]
   }
   if (command.kind === 'revoke') return [await revokeKeys(app, repo, number, command, author)]
@@ -54,7 +54,7 @@ export async function executeCommand(
       return replies
     }
     const rotate = command.what === 'keys' ? rotateKeys : rotateSecrets
-    for (const name of names) replies.push(await rotate(app, repo, number, name, author))
+    for (const name of names) replies.push(await rotate(app, repo, number, name, author, command.remove))
     return replies
   }
   for (const name of names) {

@@ -79,6 +79,8 @@ function deployKeyTask(rotation: Rotation, manual: boolean): Task | undefined {
     id: rotation.id,
     act: action.act,
     ...('fresh' in rotation && { fingerprint: rotation.fresh.fingerprint }),
+    ...(rotation.existing && { existing: true }),
+    ...(rotation.existing && rotation.old[0] && { replaces: rotation.old[0].fingerprint }),
     ...(manual && action.act === 'deliver' && { manual }),
     ...(rotation.state === 'delivered' && { stamp: rotation.stamp }),
   }
@@ -97,6 +99,7 @@ function identityTask(rotation: IdentityRotation): Task | undefined {
   return {
     id: rotation.id,
     act: action.act,
+    ...(rotation.existing && { existing: true, ...rotation.existing }),
     ...('old' in rotation && { old: rotation.old, fresh: rotation.fresh }),
     ...(rotation.state === 'merged' && { commit: rotation.commit }),
   }

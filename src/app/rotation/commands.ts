@@ -9,8 +9,8 @@ import { REMOVE_KEY } from '../../core/rotation/manual-deploy-key.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
 import { requestTerm } from '../forge-terms.ts'
-import { revokeDeployKey } from './revoke-deploy-key.ts'
-import { requestRotation, keyInUse, rotationOf } from './deploy-key.ts'
+import { keyToRevoke, revokeDeployKey } from './revoke-deploy-key.ts'
+import { requestRotation, rotationOf } from './deploy-key.ts'
 import { requestCredentialRotation } from './credential.ts'
 import { requestIdentityRotation, identityRotationOf } from './age-key.ts'
 
@@ -36,9 +36,10 @@ export async function rotateSecrets(
   pull: number,
   cluster: string,
   login: string,
+  remove?: string,
 ): Promise<string> {
   return replyFor(cluster, async () => {
-    await requestIdentityRotation(app, repo, cluster, { kind: 'person', login, pull })
+    await requestIdentityRotation(app, repo, cluster, { kind: 'person', login, pull }, remove)
     const document = await identityRotationOf(app, repo, cluster)
     return document
       ? describeIdentityRotation(document.rotation, pullRequestPrefix(repo.forge))
@@ -76,7 +77,7 @@ export async function revokeKeys(
   login: string,
 ): Promise<string> {
   return replyFor(cluster, async () => {
-    const { fingerprint } = await keyInUse(app, repo, cluster)
+    const fingerprint = await keyToRevoke(app, repo, cluster)
     const code = shortFingerprint(fingerprint)
     if (confirm === undefined)
       return [

@@ -22,6 +22,7 @@ import {
   recordRotationFailure,
   ROTATION_RETRY_MS,
 } from './rotation-document.ts'
+import { existingEngineOf, registerReplacement, startExistingRotation } from './existing-engine.ts'
 import { assertRotatable, rotationProblem } from './rotatable.ts'
 import { CHECK_CLUSTER, recheckTime, scheduleRepair } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
@@ -44,6 +45,8 @@ export async function requestRotation(
   cluster: string,
   cause: Cause,
 ): Promise<RotationRequest> {
+  const target = await existingEngineOf(app, repo, cluster)
+  if (target !== undefined) return startExistingRotation(app, repo, cluster, target, cause)
   const inUse = await keyInUse(app, repo, cluster)
   await assertRotatable(app, repo, cluster, inUse.runner)
   const existing = await rotationOf(app, repo, cluster)
@@ -140,7 +143,7 @@ export async function reconcileRotation(app: App, repo: RepoRef, cluster: string
       return scheduleTask(app, CHECK_CLUSTER, { repo, cluster }, retryAt)
     }
     try {
-      const event = action.act === 'register' ? await register(app, document) : await removeOld(app, document)
+      const event = await APP_ACTIONS[action.act](app, document)
       await applyRotationEvent(app, slot, event)
       if (event.kind === 'registered' && hasManualKeys(app))
         await applyRotationEvent(app, slot, await waitFor(app, askToAdd(app, repo, event.key)))
@@ -151,13 +154,24 @@ export async function reconcileRotation(app: App, repo: RepoRef, cluster: string
   }
 }
 
+const APP_ACTIONS = { register, 'remove-old': removeOld, 'remove-unused': removeUnused }
+
 export function deployKeySlot(repo: RepoRef, cluster: string): RotationSlot<Rotation, RotationEvent> {
   return { repo, cluster, key: keys.rotation(repo, cluster), advance: advanceRotation }
 }
 
 async function register(app: App, { repo, rotation }: RotationDocument): Promise<RotationEvent> {
   if (rotation.state !== 'minted') throw new TypeError('cannot register a key before it is generated')
-  return { kind: 'registered', key: await recordDeployKey(app, repo, rotation.cluster, rotation.publicKey) }
+  const { cluster, publicKey, inUse } = rotation
+  if (inUse !== undefined) return registerReplacement(app, repo, cluster, { publicKey, inUse })
+  return { kind: 'registered', key: await recordDeployKey(app, repo, cluster, publicKey) }
+}
+
+async function removeUnused(app: App, { repo, rotation }: RotationDocument): Promise<RotationEvent> {
+  if (rotation.state !== 'abandoned') throw new TypeError('cannot remove the new key of a rotation in progress')
+  await removeRecordedKey(app, repo, rotation.unused)
+  await forgetDeployKey(app, repo, rotation.cluster, rotation.unused.id)
+  return { kind: 'unused-removed', at: await app.store.now() }
 }
 
 async function removeOld(app: App, { repo, rotation }: RotationDocument): Promise<RotationEvent> {

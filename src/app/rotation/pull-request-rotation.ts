@@ -1,5 +1,5 @@
 import { Problem } from '../../core/model/problem.ts'
-import { type AnyRotation, awaitedPullRequest, type PullRequestEvent } from '../../core/rotation/base.ts'
+import { type AnyRotation, awaitedPullRequest, hasEnded, type PullRequestEvent } from '../../core/rotation/base.ts'
 import { type App, forgeOf } from '../app.ts'
 import { requestTerm } from '../forge-terms.ts'
 import type { StoredRotation } from '../state/documents.ts'
@@ -35,7 +35,7 @@ export async function startOrResume<R extends AnyRotation>(
   const { repo } = slot
   const { askedAt: at } = rotation
   const { document } = await updateDocument<StoredRotation<R>>(app.store, slot.key, (current) => {
-    if (current === undefined || current.rotation.state === 'done' || isLost?.(current.rotation) === true)
+    if (current === undefined || hasEnded(current.rotation) || isLost?.(current.rotation) === true)
       return { repo, rotation, runner, notBefore: at }
     return current.runner === runner ? undefined : { ...current, runner, notBefore: at }
   })

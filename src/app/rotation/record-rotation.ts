@@ -14,11 +14,12 @@ import { updateDocument } from '../state/update-document.ts'
 import { forgetDeployKey } from '../deploy-keys/deploy-key-records.ts'
 import { askToAdd } from '../deploy-keys/manual-deploy-keys.ts'
 import { rotationLease } from './claim-rotation.ts'
-import { type ClusterDocument, keys, type RunnerDocument } from '../state/documents.ts'
+import { type ClusterDocument, keys, type RecipientDocument, type RunnerDocument } from '../state/documents.ts'
 import { openCredentialPullRequest, openReencryptionPullRequest } from './reencryption-pull-request.ts'
 import { deployKeySlot, rotationOf, reconcileRotation } from './deploy-key.ts'
 import { credentialRotations, credentialSlot, finishCredentialRotation } from './credential.ts'
 import { identityRotationOf, identitySlot } from './age-key.ts'
+import { openRekeyingPullRequest } from './existing-reencryption.ts'
 import { openPullRequest } from './pull-request-rotation.ts'
 import { applyRotationEvent, recordRotationFailure } from './rotation-document.ts'
 import { repositoryOf } from '../runners/repository-of.ts'
@@ -70,7 +71,16 @@ async function recordDeployKey(
   const { cluster } = rotation
   const slot = deployKeySlot(repo, cluster)
   const at = await app.store.now()
+  // Without the key in use, the new key would be registered without the checks on the old one.
+  if (result.kind === 'minted' && (result.inUse !== undefined) !== (rotation.existing === true))
+    throw unexpectedResult(cluster)
   switch (result.kind) {
+    case 'abandoned':
+      return applyRotationEvent(app, slot, {
+        kind: 'abandoned',
+        problem: redactValue(result.problem) as ProblemFields,
+        at,
+      })
     case 'minted':
     case 'delivered':
     case 'fetched':
@@ -112,8 +122,16 @@ async function recordIdentity(
   const slot = identitySlot(repo, cluster)
   const at = await app.store.now()
   switch (result.kind) {
-    case 'identity-added':
-      return applyRotationEvent(app, slot, { kind: 'delivered', old: result.old, fresh: result.fresh, at })
+    case 'abandoned':
+      return applyRotationEvent(app, slot, {
+        kind: 'abandoned',
+        problem: redactValue(result.problem) as ProblemFields,
+        at,
+      })
+    case 'identity-added': {
+      const { old, fresh, change } = result
+      return applyRotationEvent(app, slot, { kind: 'delivered', old, fresh, ...(change && { change }), at })
+    }
     case 'sealed': {
       if (rotation.state !== 'delivered') return
       const encrypted = {
@@ -124,12 +142,24 @@ async function recordIdentity(
         commit: result.commit,
         files: result.files,
       }
-      return openPullRequest(app, slot, () => openReencryptionPullRequest(app, repo, encrypted))
+      const { change, existing } = rotation
+      if (change === undefined)
+        return openPullRequest(app, slot, () => openReencryptionPullRequest(app, repo, encrypted))
+      const skipped = (result.skipped ?? []).map(({ path, reason }) => ({ path, reason: redact(reason) }))
+      const rekeyed = { ...encrypted, ...change, remove: existing?.remove, skipped }
+      return openPullRequest(app, slot, () => openRekeyingPullRequest(app, repo, rekeyed))
     }
     case 'nothing-sealed':
     case 'stale':
     case 'applied':
+      return applyRotationEvent(app, slot, { kind: result.kind, at })
     case 'forgotten':
+      // The facts do not name the key of an existing engine, so the key table learns of it here.
+      if (rotation.existing && rotation.state === 'verified')
+        await updateDocument<RecipientDocument>(app.store, keys.recipient(repo, cluster), () => ({
+          recipient: rotation.fresh,
+          since: at,
+        }))
       return applyRotationEvent(app, slot, { kind: result.kind, at })
     case 'trouble':
       return recordRotationFailure(app, slot, redactValue(result.problem) as ProblemFields)
@@ -185,6 +215,7 @@ async function recordCredential(
     case 'nothing-sealed':
     case 'stale':
     case 'applied':
+    case 'abandoned':
       throw unexpectedResult(cluster)
     default:
       return result satisfies never

@@ -1,5 +1,6 @@
 import { credentialsOf } from '../../blueprint/credentials.ts'
 import { replaceRecipient } from '../../core/rotation/age-key.ts'
+import { sameGroups } from '../../core/rotation/existing-engine.ts'
 import { Problem } from '../../core/model/problem.ts'
 import {
   auditFile,
@@ -15,7 +16,7 @@ import { type App, forgeOf } from '../app.ts'
 import { deriveCluster } from '../repository/derive-cluster.ts'
 import { missingBundle } from '../repository/bundle-pull-request.ts'
 
-const CONFIG = /(?:^|\/)\.sops\.yaml$/
+export const CONFIG = /(?:^|\/)\.sops\.yaml$/
 
 /** Files that a runner re-encrypted, with the old and the new (`fresh`) recipient. */
 export interface ReencryptedFiles {
@@ -40,16 +41,22 @@ export async function openReencryptionPullRequest(
   repo: RepoRef,
   encrypted: ReencryptedFiles,
 ): Promise<number | undefined> {
-  const { cluster, id, commit, files } = encrypted
   return openWithEncryptedFiles(app, repo, {
+    ...reencryptionRequest(encrypted),
+    body: bodyOf(encrypted),
+    check: (before) => check(encrypted, before),
+  })
+}
+
+/** The branch and title of an age key rotation's pull request. */
+export function reencryptionRequest({ cluster, id, commit, files }: ReencryptedFiles) {
+  return {
     cluster,
     branch: `slipway/identity-${cluster}-${shortId(id)}-${commit.slice(0, 8)}`,
     commit,
     files,
     title: `Re-encrypt the secrets of ${cluster} with its new age key`,
-    body: bodyOf(encrypted),
-    check: (before) => check(encrypted, before),
-  })
+  }
 }
 
 /**
@@ -87,7 +94,7 @@ export async function openCredentialPullRequest(
   })
 }
 
-async function openWithEncryptedFiles(
+export async function openWithEncryptedFiles(
   app: App,
   repo: RepoRef,
   request: {
@@ -156,7 +163,7 @@ function check(encrypted: ReencryptedFiles, before: ReadonlyMap<string, string>)
     const expected = recipients.map((group) => replaceRecipient(group, encrypted))
     if (!recipients.flat().includes(old)) throw invalidFile(path, 'was not encrypted to the old recipient')
     const now = inspectFile(text, options).keyGroups.map(({ age }) => age.map(({ recipient }) => recipient))
-    if (sorted(now) !== sorted(expected)) throw invalidFile(path, 'is encrypted to different recipients than before')
+    if (!sameGroups(now, expected)) throw invalidFile(path, 'is encrypted to different recipients than before')
     const config = nearestConfig(configs, path)
     const [first] = auditFile(text, {
       ...options,
@@ -171,11 +178,7 @@ function configAt(path: string, text: string): ConfigFile {
   return parseConfigFile(path, text)
 }
 
-function sorted(groups: readonly (readonly string[])[]): string {
-  return JSON.stringify(groups.map((group) => [...group].sort()))
-}
-
-function invalidFile(path: string, what: string): Problem {
+export function invalidFile(path: string, what: string): Problem {
   return new Problem({
     code: 'rotation.files',
     what: `rejected the files that the runner encrypted: ${path} ${what}`,

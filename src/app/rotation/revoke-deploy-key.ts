@@ -2,7 +2,23 @@ import type { ProblemFields } from '../../core/model/problem.ts'
 import type { Cause } from '../../core/rotation/base.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
-import { requestRotation, rotationOf } from './deploy-key.ts'
+import { keyInUse, requestRotation, rotationOf } from './deploy-key.ts'
+import { existingEngineOf } from './existing-engine.ts'
+import { rotationProblem } from './rotatable.ts'
+
+/**
+ * The fingerprint of the key that a revocation would remove.
+ * @throws Problem `rotation.no-key`, or `rotation.existing-engine` for an engine whose key Slipway does not track.
+ */
+export async function keyToRevoke(app: App, repo: RepoRef, cluster: string): Promise<string> {
+  if ((await existingEngineOf(app, repo, cluster)) === undefined)
+    return (await keyInUse(app, repo, cluster)).fingerprint
+  throw rotationProblem(
+    'rotation.existing-engine',
+    `Slipway did not install the engine of ${cluster}, and removes its key only after verifying a new one`,
+    `For Flux, \`/slipway rotate keys ${cluster}\` does that in about a minute. If it cannot wait, delete the key in the repository's settings and give the engine a new one.`,
+  )
+}
 
 /** The result of revoking a key. */
 export type Revoked =

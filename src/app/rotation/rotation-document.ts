@@ -1,6 +1,6 @@
 import type { Instant } from '../../core/model/facts.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
-import { type AnyRotation, type FailureEvent, requestingPullRequest } from '../../core/rotation/base.ts'
+import { type AnyRotation, type FailureEvent, hasEnded, requestingPullRequest } from '../../core/rotation/base.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App, isDue } from '../app.ts'
 import { updateDocument } from '../state/update-document.ts'
@@ -46,7 +46,7 @@ export async function applyRotationEvent<R extends AnyRotation, E extends { read
       return rotation === current.rotation ? undefined : { ...current, rotation, notBefore: at }
     },
     // A rotation in progress never expires. A finished one stays in the key table as long as jobs are retained.
-    (next) => (next.rotation.state === 'done' ? { expiresAt: after(at, RETENTION_MS) } : undefined),
+    (next) => (hasEnded(next.rotation) ? { expiresAt: after(at, RETENTION_MS) } : undefined),
   )
   if (!changed || !document) return
   const { rotation } = document.value
@@ -80,7 +80,7 @@ export async function pauseRotation<R extends AnyRotation, E>(
 ): Promise<void> {
   const at = await app.store.now()
   await updateDocument<StoredRotation<R>>(app.store, key, (current) =>
-    current && current.rotation.state !== 'done' && holds(current.rotation)
+    current && !hasEnded(current.rotation) && holds(current.rotation)
       ? { ...current, notBefore: after(at, ms) }
       : undefined,
   )

@@ -13,6 +13,7 @@ import {
   type PolicyDocument,
   type RecipientDocument,
 } from '../state/documents.ts'
+import { existingEngineOf } from './existing-engine.ts'
 import { recordCredentials } from './record-credentials.ts'
 import { readPolicy } from '../repository/policy.ts'
 import { requestRotation, keyInUse } from './deploy-key.ts'
@@ -35,6 +36,8 @@ export const startDueRotationsTask: TaskDefinition<ClusterKey> = {
     const { repo, cluster } = key
     const document = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value
     if (document?.wanted === undefined || document.orphaned || isUnplannable(document.wanted)) return
+    // The keys of the user's own engine are rotated only on request.
+    if ((await existingEngineOf(app, repo, cluster)) !== undefined) return
     const forge = forgeOf(app, repo)
     const info = await forge.repository(repo)
     const head = await forge.branchHead(repo, info.defaultBranch)

@@ -53,8 +53,10 @@ export async function clusterKeyStatus(app: Pick<App, 'store'>, repo: RepoRef, c
   const identityRotation = (await app.store.get<IdentityRotationDocument>(keys.identityRotation(repo, cluster)))?.value
     .rotation
   const recipient = (await app.store.get<RecipientDocument>(keys.recipient(repo, cluster)))?.value
-  const schedule = (await app.store.get<PolicyDocument>(keys.policy(repo)))?.value.rotation
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, cluster)))?.value.facts
+  // Only an engine that Slipway installed has its deploy key in the facts. The keys of any other are never due.
+  const isScheduled = facts?.imported === undefined || facts.gitops?.deployKey !== undefined
+  const schedule = isScheduled ? (await app.store.get<PolicyDocument>(keys.policy(repo)))?.value.rotation : undefined
   const credentials = (await app.store.get<CredentialsDocument>(keys.credentials(repo, cluster)))?.value.credentials
   const credentialRotations = (
     await listAll<CredentialRotationDocument>(app.store, keys.credentialRotations(repo, cluster))

@@ -134,6 +134,12 @@ export const RotationTaskRequest = z.strictObject({
   /** The cluster's age recipients before and after the rotation. */
   old: Recipient.optional(),
   fresh: Recipient.optional(),
+  /** The rotation is for an engine that the user installed. */
+  existing: z.literal(true).optional(),
+  /** The fingerprint of the deploy key that such an engine had when the rotation began. */
+  replaces: z.string().max(100).optional(),
+  /** The recipient of an age key of the user's, which they asked to remove. */
+  remove: Recipient.optional(),
   /** The commit that the engine must have applied. */
   commit: Commit.optional(),
   /** The component whose credential is rotated. */
@@ -536,7 +542,12 @@ export const DeployKeyRemovalResponse = z.looseObject({ page: DeployKeysPage.opt
 export type DeployKeyOutcome = { readonly page?: string | undefined } | void
 
 export const RotationResult = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('minted'), publicKey: z.string().max(1000) }),
+  /** `inUse` is the public key that an engine of the user's has now. */
+  z.strictObject({
+    kind: z.literal('minted'),
+    publicKey: z.string().max(1000),
+    inUse: z.string().max(4000).optional(),
+  }),
   z.strictObject({ kind: z.literal('delivered'), stamp: z.string().min(1).max(100) }),
   z.strictObject({ kind: z.literal('fetched') }),
   /** No fetch since the switch yet. `message` is the engine's report of its last attempt. */
@@ -545,7 +556,13 @@ export const RotationResult = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('old-removed') }),
   z.strictObject({ kind: z.literal('forgotten') }),
   /** The cluster now has both age keys. The fields are their recipients. */
-  z.strictObject({ kind: z.literal('identity-added'), old: Recipient, fresh: Recipient }),
+  z.strictObject({
+    kind: z.literal('identity-added'),
+    old: Recipient,
+    fresh: Recipient,
+    /** Only for an engine of the user's. */
+    change: z.strictObject({ held: z.array(Recipient).max(100), retired: z.array(Recipient).max(100) }).optional(),
+  }),
   z.strictObject({ kind: z.literal('nothing-sealed') }),
   /**
    * The files of `commit` encrypted to the new recipient, and the updated `.sops.yaml`. Contains no plaintext secrets.
@@ -554,12 +571,19 @@ export const RotationResult = z.discriminatedUnion('kind', [
     kind: z.literal('sealed'),
     commit: Commit,
     files: z.record(z.string().min(1).max(500), z.string().max(MAX_ENCRYPTED_CHARACTERS)),
+    /** The user's SOPS files that were left alone. */
+    skipped: z
+      .array(z.strictObject({ path: z.string().max(4096), reason: z.string().max(300) }))
+      .max(MAX_ENCRYPTED_FILES)
+      .optional(),
   }),
   z.strictObject({ kind: z.literal('applied') }),
   /** The workloads that read the credential were restarted and are ready. */
   z.strictObject({ kind: z.literal('restarted') }),
   /** A file is encrypted to the old recipient again. */
   z.strictObject({ kind: z.literal('stale') }),
+  /** The rotation was refused or rolled back, and the user's engine has its old key. */
+  z.strictObject({ kind: z.literal('abandoned'), problem: ProblemJson }),
   z.strictObject({ kind: z.literal('trouble'), problem: ProblemJson }),
 ])
 export type RotationResult = z.infer<typeof RotationResult>

@@ -1,3 +1,5 @@
+import { AGE_RECIPIENT } from '../rotation/age-key.ts'
+
 /** Pull request comment commands that take only cluster names. */
 const COMMANDS = ['plan', 'apply', 'status', 'cancel'] as const
 type CommandName = (typeof COMMANDS)[number]
@@ -5,7 +7,13 @@ type CommandName = (typeof COMMANDS)[number]
 export type Command =
   | { readonly kind: CommandName; readonly clusters: readonly string[] }
   /** Rotate keys without downtime. */
-  | { readonly kind: 'rotate'; readonly what: 'keys' | 'secrets'; readonly clusters: readonly string[] }
+  | {
+      readonly kind: 'rotate'
+      readonly what: 'keys' | 'secrets'
+      readonly clusters: readonly string[]
+      /** The recipient of an age key of the user's own to remove. */
+      readonly remove?: string
+    }
   /** Rotate a component's credentials. */
   | {
       readonly kind: 'rotate'
@@ -34,7 +42,8 @@ const CONFIRM = /^[A-Za-z0-9+/]{8}$/
 
 /**
  * Parses `/slipway plan|apply|status|cancel [cluster …]`, `/slipway destroy CLUSTER`, `/slipway rotate keys|secrets
- * [cluster …]`, `/slipway rotate credentials COMPONENT [cluster …]` and `/slipway revoke keys CLUSTER [code]` from a
+ * [cluster …]`, `/slipway rotate secrets CLUSTER remove RECIPIENT`,
+ * `/slipway rotate credentials COMPONENT [cluster …]` and `/slipway revoke keys CLUSTER [code]` from a
  * comment. A command must be on its own line and start in the first column. Quoted or indented lines, code fences and
  * HTML comments are ignored.
  */
@@ -96,6 +105,13 @@ function readKeyCommand(kind: 'rotate' | 'revoke', words: readonly string[]): Co
       return { kind, what, component, clusters: [...new Set(named)] }
     }
     if (what !== 'keys' && what !== 'secrets') return unknown(`${kind} ${what}`.trim())
+    // A recipient is also a valid cluster name, so a misspelt removal would otherwise start a plain rotation.
+    if (clusters.some((word, at) => AGE_RECIPIENT.test(word) || (at > 0 && /^(?:--)?remove$/.test(word)))) {
+      const [cluster = '', keyword = '', remove = '', ...extra] = clusters
+      const isRemoval = what === 'secrets' && /^(?:--)?remove$/.test(keyword) && extra.length === 0
+      if (!isRemoval || !NAME.test(cluster) || !AGE_RECIPIENT.test(remove)) return unknown('remove')
+      return { kind, what, clusters: [cluster], remove }
+    }
     const invalid = clusters.find((name) => !NAME.test(name))
     if (invalid !== undefined || clusters.length > MAX_CLUSTERS) return unknown(invalid ?? kind)
     return { kind, what, clusters: [...new Set(clusters)] }

@@ -1,7 +1,7 @@
 import { nextAction, type Rotation, shortFingerprint } from '../rotation/deploy-key.ts'
 import { ADD_KEY, REMOVE_KEY } from '../rotation/manual-deploy-key.ts'
 import { inlineCode, plainText } from './escape.ts'
-import { checklist, stagesDone } from './rotation-stages.ts'
+import { checklist, stagesDone, stoppedSection } from './rotation-stages.ts'
 
 const STAGES = [
   ['minted', 'Generate a key pair on the runner'],
@@ -18,6 +18,7 @@ const MAX_PROBLEM_TEXT = 1_500
 /** The comment section for a deploy key rotation: its progress, last error and next action. */
 export function rotationSection(rotation: Rotation): string {
   const { cluster, trouble } = rotation
+  if ('reason' in rotation) return stoppedSection(cluster, 'deploy key', trouble?.problem ?? rotation.reason)
   const parts = [`### ${inlineCode(cluster)}: ${title(rotation)}`, describeCause(rotation), progress(rotation)]
   if (trouble !== undefined && rotation.state !== 'done') {
     const { what, remedy } = trouble.problem
@@ -32,6 +33,7 @@ export function rotationSection(rotation: Rotation): string {
 /** A one-line status for the reply to a command. */
 export function describeRotation(rotation: Rotation): string {
   if (rotation.state === 'done') return `its deploy key was rotated to ${inlineCode(rotation.fresh.fingerprint)}.`
+  if ('reason' in rotation) return `its deploy key was not rotated: ${plainText(rotation.reason.what)}.`
   const action = nextAction(rotation)
   const isManual = [ADD_KEY, REMOVE_KEY].includes(rotation.trouble?.problem.code ?? '')
   const waitingFor = action.by === 'nobody' ? '' : `, waiting for ${isManual ? 'you' : `the ${action.by}`}`

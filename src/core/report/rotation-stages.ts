@@ -1,9 +1,23 @@
 import { type AnyRotation, awaitedPullRequest } from '../rotation/base.ts'
+import type { ProblemFields } from '../model/problem.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
 
 /** The stages of a rotation in order, each with the state that completes it. */
 type Stages = readonly (readonly [state: string, label: string])[]
+
+/** The comment section for a rotation that was refused or rolled back. */
+export function stoppedSection(cluster: string, key: string, { what, remedy }: ProblemFields): string {
+  const next = remedy === undefined ? [] : [`**Next:** ${plainText(remedy)}`]
+  return [
+    `### ${inlineCode(cluster)}: ${key} not rotated`,
+    `✖ ${plainText(what, MAX_REASON_CHARACTERS)}.`,
+    ...next,
+  ].join('\n\n')
+}
+
+/** Long enough for a reason that quotes the engine's message. */
+const MAX_REASON_CHARACTERS = 1_000
 
 export function stagesDone(stages: Stages, { state }: AnyRotation): number {
   return stages.findIndex(([completedBy]) => completedBy === state) + 1

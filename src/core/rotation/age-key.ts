@@ -1,10 +1,21 @@
 import * as z from 'zod'
 import type { Instant } from '../model/facts.ts'
-import { type FailureEvent, type PullRequestEvent, RotationBase, withFailure } from './base.ts'
+import {
+  type AbandonedEvent,
+  type FailureEvent,
+  type PullRequestEvent,
+  RotationBase,
+  Stopped,
+  withFailure,
+} from './base.ts'
+import { RecipientChange } from './existing-engine.ts'
 import { type Infer, Timestamp } from '../model/stored.ts'
 
+/** An age recipient. A post-quantum one has about 2,000 characters. */
+export const AGE_RECIPIENT = /^age1[a-z0-9]{58,2100}$/
+
 /** Recipients only; identities stay on the runner and in the cluster. */
-const Pair = z.object({ old: z.string(), fresh: z.string(), at: Timestamp })
+const Pair = z.object({ old: z.string(), fresh: z.string(), change: RecipientChange.exactOptional(), at: Timestamp })
 
 const IdentityState = z.discriminatedUnion('state', [
   z.object({ state: z.literal('asked') }),
@@ -16,6 +27,7 @@ const IdentityState = z.discriminatedUnion('state', [
   /** The engine has applied a commit in which nothing is encrypted to the old identity. */
   Pair.extend({ state: z.literal('verified') }),
   z.object({ state: z.literal('done'), fresh: z.string(), at: Timestamp }),
+  Stopped,
 ])
 export type IdentityState = Infer<typeof IdentityState>
 
@@ -24,16 +36,26 @@ export type IdentityState = Infer<typeof IdentityState>
  * to the old one. A pull request then re-encrypts the SOPS files, and the old key is removed once the engine has
  * applied it. The cluster can decrypt the default branch at all times.
  */
-export const IdentityRotation = RotationBase.and(IdentityState)
+export const IdentityRotation = RotationBase.extend({
+  /** Set if the engine is the user's own. `remove` is the recipient of a key of theirs that they asked to remove. */
+  existing: z.object({ remove: z.string().exactOptional() }).exactOptional(),
+}).and(IdentityState)
 export type IdentityRotation = Infer<typeof IdentityRotation>
 
 export type IdentityEvent =
-  | { readonly kind: 'delivered'; readonly old: string; readonly fresh: string; readonly at: Instant }
+  | {
+      readonly kind: 'delivered'
+      readonly old: string
+      readonly fresh: string
+      readonly change?: RecipientChange
+      readonly at: Instant
+    }
   /** No file in the repository is encrypted to the old recipient. */
   | { readonly kind: 'nothing-sealed'; readonly at: Instant }
   | { readonly kind: 'applied'; readonly at: Instant }
   | { readonly kind: 'forgotten'; readonly at: Instant }
   | PullRequestEvent
+  | AbandonedEvent
   | FailureEvent
 
 export const IDENTITY_ACTIONS = ['add-identity', 'seal-anew', 'await-applied', 'drop-identity'] as const
@@ -57,6 +79,7 @@ export function nextIdentityAction({ state }: IdentityRotation): NextIdentityAct
     case 'verified':
       return { by: 'runner', act: 'drop-identity' }
     case 'done':
+    case 'stopped':
       return { by: 'nobody' }
     default:
       return state satisfies never
@@ -65,16 +88,26 @@ export function nextIdentityAction({ state }: IdentityRotation): NextIdentityAct
 
 /** Applies an event to a rotation. An event that does not match the current state is ignored. */
 export function advanceIdentity(rotation: IdentityRotation, event: IdentityEvent): IdentityRotation {
-  const { id, cluster, cause, askedAt } = rotation
-  const base = { id, cluster, cause, askedAt }
+  const { id, cluster, cause, askedAt, existing } = rotation
+  const base = { id, cluster, cause, askedAt, ...(existing && { existing }) }
   if (event.kind === 'trouble') return withFailure(rotation, event)
   const { at } = event
+  if (event.kind === 'abandoned')
+    return rotation.state === 'asked' ? { ...base, state: 'stopped', reason: event.problem, at } : rotation
   if (event.kind === 'delivered')
     return rotation.state === 'asked' && event.old !== event.fresh
-      ? { ...base, state: 'delivered', old: event.old, fresh: event.fresh, at }
+      ? {
+          ...base,
+          state: 'delivered',
+          old: event.old,
+          fresh: event.fresh,
+          ...(event.change && { change: event.change }),
+          at,
+        }
       : rotation
-  if (rotation.state === 'asked' || rotation.state === 'done') return rotation
-  const pair = { old: rotation.old, fresh: rotation.fresh }
+  if (!('old' in rotation)) return rotation
+  const { old, fresh, change } = rotation
+  const pair = { old, fresh, ...(change && { change }) }
   switch (event.kind) {
     case 'offered':
       return rotation.state === 'delivered' ? { ...base, ...pair, state: 'offered', pull: event.pull, at } : rotation

@@ -25,6 +25,19 @@ export const RotationBase = z.object({
 })
 export type RotationBase = Infer<typeof RotationBase>
 
+/** A rotation that was refused or rolled back. The old keys are in use, and nothing is retried. */
+export const Stopped = z.object({ state: z.literal('stopped'), reason: StoredProblem, at: Timestamp })
+
+export interface AbandonedEvent {
+  readonly kind: 'abandoned'
+  readonly problem: ProblemFields
+  readonly at: Instant
+}
+
+export function hasEnded({ state }: Pick<AnyRotation, 'state'>): boolean {
+  return state === 'done' || state === 'stopped'
+}
+
 /** A rotation of any kind. `pull` is the pull request that it opened. */
 export type AnyRotation = RotationBase & { readonly state: string; readonly pull?: number }
 
@@ -45,7 +58,7 @@ export type PullRequestEvent =
 export function withFailure<R extends AnyRotation>(rotation: R, { problem, at }: FailureEvent): R {
   const { trouble } = rotation
   const isRepeated = trouble?.problem.code === problem.code && trouble.problem.what === problem.what
-  if (rotation.state === 'done' || isRepeated) return rotation
+  if (hasEnded(rotation) || isRepeated) return rotation
   return { ...rotation, trouble: { problem, since: trouble?.since ?? at } }
 }
 

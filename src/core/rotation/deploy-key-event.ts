@@ -30,7 +30,12 @@ export async function deployKeyEvent(
           what: `the new deploy key of ${rotation.cluster} is neither an Ed25519 nor an RSA 4096 public key`,
           retry: 'never',
         })
-      return { kind: 'minted', publicKey: result.publicKey, fingerprint: await fingerprintOf(result.publicKey) }
+      return {
+        kind: 'minted',
+        publicKey: result.publicKey,
+        fingerprint: await fingerprintOf(result.publicKey),
+        ...(result.inUse !== undefined && { inUse: result.inUse }),
+      }
     case 'delivered':
       return { kind: 'delivered', fingerprint, stamp: result.stamp, at }
     case 'fetched':

@@ -1,7 +1,15 @@
 import * as z from 'zod'
 import type { Instant } from '../model/facts.ts'
-import { type Infer, Timestamp } from '../model/stored.ts'
-import { type Cause, type FailureEvent, RotationBase, withFailure } from './base.ts'
+import { type Infer, StoredProblem, Timestamp } from '../model/stored.ts'
+import {
+  type AbandonedEvent,
+  type Cause,
+  type FailureEvent,
+  hasEnded,
+  RotationBase,
+  Stopped,
+  withFailure,
+} from './base.ts'
 import { REMOVE_KEY } from './manual-deploy-key.ts'
 
 /**
@@ -10,7 +18,7 @@ import { REMOVE_KEY } from './manual-deploy-key.ts'
  * app or a runner advances it one transition at a time.
  */
 
-/** A deploy key that Slipway registered with the forge. Slipway never removes any other key. */
+/** A deploy key that Slipway registered, or that the user asked it to replace. Slipway never removes any other key. */
 export const RecordedKey = z.object({
   /** The forge's ID of the key, or its fingerprint if the user registered it. */
   id: z.string(),
@@ -26,8 +34,13 @@ export type RecordedKey = Infer<typeof RecordedKey>
 const RotationState = z.discriminatedUnion('state', [
   /** Waiting for the runner to generate a key pair. The private key stays there. */
   z.object({ state: z.literal('asked') }),
-  /** The pair exists, but its public key is not registered yet. */
-  z.object({ state: z.literal('minted'), publicKey: z.string(), fingerprint: z.string() }),
+  /** The pair exists, but its public key is not registered yet. `inUse` is the public key of an existing engine. */
+  z.object({
+    state: z.literal('minted'),
+    publicKey: z.string(),
+    fingerprint: z.string(),
+    inUse: z.string().exactOptional(),
+  }),
   /** The forge has both keys; the cluster uses the old one. */
   z.object({ state: z.literal('added'), fresh: RecordedKey }),
   /** The cluster has the new key. `stamp` marks the fetch that was requested at the switch. */
@@ -37,6 +50,9 @@ const RotationState = z.discriminatedUnion('state', [
   /** The forge has only the new key; the runner still has the old private key. */
   z.object({ state: z.literal('removed'), fresh: RecordedKey, at: Timestamp }),
   z.object({ state: z.literal('done'), fresh: RecordedKey, at: Timestamp }),
+  /** An existing engine has its old key again; the forge still has the new one. */
+  z.object({ state: z.literal('abandoned'), unused: RecordedKey, reason: StoredProblem }),
+  Stopped,
 ])
 export type RotationState = Infer<typeof RotationState>
 
@@ -46,23 +62,32 @@ export const Rotation = RotationBase.extend({
   old: z.array(RecordedKey),
   /** Whether the forge has none of them any more. After a compromise this comes first, otherwise near the end. */
   oldGone: z.boolean(),
+  /** The engine is the user's own. `old` is empty until its key has been found on the forge. */
+  existing: z.literal(true).exactOptional(),
 }).and(RotationState)
 export type Rotation = Infer<typeof Rotation>
 
 /** An event that advances a rotation or reports a failure. */
 export type RotationEvent =
-  | { readonly kind: 'minted'; readonly publicKey: string; readonly fingerprint: string }
-  | { readonly kind: 'registered'; readonly key: RecordedKey }
+  | {
+      readonly kind: 'minted'
+      readonly publicKey: string
+      readonly fingerprint: string
+      readonly inUse?: string | undefined
+    }
+  | { readonly kind: 'registered'; readonly key: RecordedKey; readonly replaces?: RecordedKey }
   | { readonly kind: 'delivered'; readonly fingerprint: string; readonly stamp: string; readonly at: Instant }
   | { readonly kind: 'verified'; readonly fingerprint: string; readonly at: Instant }
   | { readonly kind: 'old-removed'; readonly at: Instant }
   | { readonly kind: 'forgotten'; readonly fingerprint: string; readonly at: Instant }
   | { readonly kind: 'compromised'; readonly cause: Cause }
+  | AbandonedEvent
+  | { readonly kind: 'unused-removed'; readonly at: Instant }
   | FailureEvent
 
 /** The next action and who performs it. */
 export type NextAction =
-  | { readonly by: 'app'; readonly act: 'register' | 'remove-old' }
+  | { readonly by: 'app'; readonly act: 'register' | 'remove-old' | 'remove-unused' }
   | { readonly by: 'runner'; readonly act: RunnerAction }
   | { readonly by: 'nobody' }
 
@@ -93,7 +118,10 @@ export function nextAction(rotation: Rotation): NextAction {
       return removeOld
     case 'removed':
       return { by: 'runner', act: 'forget' }
+    case 'abandoned':
+      return { by: 'app', act: 'remove-unused' }
     case 'done':
+    case 'stopped':
       return { by: 'nobody' }
     default:
       return rotation satisfies never
@@ -105,21 +133,21 @@ export function nextAction(rotation: Rotation): NextAction {
  * ignored.
  */
 export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotation {
-  const { id, cluster, cause, askedAt, old, oldGone } = rotation
-  const base = { id, cluster, cause, askedAt, old, oldGone }
+  const { id, cluster, cause, askedAt, old, oldGone, existing } = rotation
+  const base = { id, cluster, cause, askedAt, old, oldGone, ...(existing && { existing }) }
   switch (event.kind) {
     case 'minted': {
-      const { publicKey, fingerprint } = event
+      const { publicKey, fingerprint, inUse } = event
       const others = old.filter((key) => key.fingerprint !== fingerprint)
       // A key that an earlier rotation registered but did not deliver can be reused, unless it may be compromised.
       const reused = others.length < old.length
       if (rotation.state !== 'asked' || (reused && (others.length === 0 || cause.kind === 'compromise')))
         return rotation
-      return { ...base, old: others, state: 'minted', publicKey, fingerprint }
+      return { ...base, old: others, state: 'minted', publicKey, fingerprint, ...(inUse !== undefined && { inUse }) }
     }
     case 'registered':
       return rotation.state === 'minted' && rotation.fingerprint === event.key.fingerprint
-        ? { ...base, state: 'added', fresh: event.key }
+        ? { ...base, ...(event.replaces && { old: [event.replaces] }), state: 'added', fresh: event.key }
         : rotation
     case 'delivered':
       return rotation.state === 'added' && rotation.fresh.fingerprint === event.fingerprint
@@ -140,6 +168,16 @@ export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotat
         : rotation
     case 'compromised':
       return isFinished(rotation) || cause.kind === 'compromise' ? rotation : { ...rotation, cause: event.cause }
+    case 'abandoned':
+      if (existing && (rotation.state === 'asked' || rotation.state === 'minted'))
+        return { ...base, state: 'stopped', reason: event.problem, at: event.at }
+      return existing && (rotation.state === 'added' || rotation.state === 'delivered')
+        ? { ...base, state: 'abandoned', unused: rotation.fresh, reason: event.problem }
+        : rotation
+    case 'unused-removed':
+      return rotation.state === 'abandoned'
+        ? { ...base, state: 'stopped', reason: rotation.reason, at: event.at }
+        : rotation
     case 'trouble':
       return withFailure(rotation, event)
     default:
@@ -148,7 +186,7 @@ export function advanceRotation(rotation: Rotation, event: RotationEvent): Rotat
 }
 
 export function isFinished(rotation: Rotation): boolean {
-  return rotation.state === 'done'
+  return hasEnded(rotation)
 }
 
 function withoutFailure(rotation: Rotation): Rotation {

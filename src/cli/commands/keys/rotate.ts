@@ -7,6 +7,7 @@ import {
   withLocalRotation,
 } from '../../../../runner/index.ts'
 import { Problem } from '../../../core/model/problem.ts'
+import { AGE_RECIPIENT } from '../../../core/rotation/age-key.ts'
 import type { Rotation } from '../../../core/rotation/deploy-key.ts'
 import type { ClusterSpec } from '../../../core/spec/cluster-spec.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
@@ -23,6 +24,7 @@ import { writeFileAtomic } from '../../secrets/file-io.ts'
 interface RotateOptions extends AdminOptions {
   readonly secrets?: true
   readonly credential?: string
+  readonly remove?: string
 }
 
 export const keysRotate: CommandSpec<RotateOptions> = {
@@ -31,6 +33,10 @@ export const keysRotate: CommandSpec<RotateOptions> = {
   options: [
     ...ADMIN_OPTIONS,
     ['--secrets', 'Rotate the age identity instead, with a pull request that re-encrypts the SOPS files'],
+    [
+      '--remove <recipient>',
+      'With `--secrets`, also remove this age key of your own from the Flux of an imported cluster',
+    ],
     [
       '--credential <component>',
       "Rotate this component's credential instead, with a pull request that sets a new value",
@@ -50,9 +56,10 @@ export const keysRotate: CommandSpec<RotateOptions> = {
     const call = await withUpSettings(given)
     const { options, args, terminal, print, json } = call
     const [cluster = ''] = args
-    const { secrets, credential } = options
+    const { secrets, credential, remove } = options
+    if (remove !== undefined) assertRemoval(remove, options, hasApp(options, terminal))
     if (!hasApp(options, terminal)) return rotateWithoutApp(cluster, call)
-    const { asked } = await callAdmin(call, 'rotate-key', { cluster, secrets, credential })
+    const { asked } = await callAdmin(call, 'rotate-key', { cluster, secrets, credential, remove })
     const what = credential !== undefined ? `credential for ${credential}` : secrets ? 'age identity' : 'deploy key'
     print(
       asked === 'started'
@@ -73,6 +80,19 @@ const STATES: Readonly<Record<Rotation['state'], string>> = {
   verified: 'verified; waiting for the old key to be removed',
   removed: 'the old key is removed',
   done: 'done',
+  abandoned: 'the old key is back; removing the new one',
+  stopped: 'stopped',
+}
+
+/** The message never quotes the value, which may be a secret key given by mistake. */
+function assertRemoval(recipient: string, { secrets, credential }: RotateOptions, withApp: boolean): void {
+  if (AGE_RECIPIENT.test(recipient) && secrets === true && credential === undefined && withApp) return
+  throw new Problem({
+    code: 'rotation.unknown-recipient',
+    what: '--remove needs --secrets, the app, and an age recipient (age1…)',
+    remedy: 'Print the recipient of a key file with age-keygen -y.',
+    retry: 'never',
+  })
 }
 
 /** Rotates without the app, for a cluster that `slipway apply` created from this machine. */

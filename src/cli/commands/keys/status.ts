@@ -41,10 +41,11 @@ function cells(row: KeyRow, now: number): readonly string[] {
 function rotationStatus(
   cluster: string,
   what: string,
-  rotation: Pick<Rotation | IdentityRotation | CredentialRotation, 'state' | 'trouble'> | undefined,
+  rotation: Rotation | IdentityRotation | CredentialRotation | undefined,
 ): string {
   if (rotation === undefined || rotation.state === 'done') return ''
-  const { problem } = rotation.trouble ?? {}
+  const problem = rotation.trouble?.problem ?? ('reason' in rotation ? rotation.reason : undefined)
   const failure = problem === undefined ? '' : `  ✖ ${problem.what}\n  → ${problem.remedy ?? 'The app will retry.'}\n`
+  if (rotation.state === 'stopped') return `${cluster}: the ${what} was not rotated\n${failure}`
   return `${cluster}: rotating the ${what} (state: ${rotation.state})\n${failure}`
 }
