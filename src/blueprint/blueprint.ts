@@ -1,5 +1,5 @@
 import type { Blueprint } from '../core/model/blueprint.ts'
-import { type Bundle, bundleChanges } from '../core/model/bundle.ts'
+import { ownsBundle, type Bundle, bundleChanges } from '../core/model/bundle.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { appsSeed, secretsSeed } from '../../templates/components/apps.ts'
 import { advisoriesOf, componentsOf, earlierComponentsOf } from '../../templates/components/index.ts'
@@ -24,7 +24,7 @@ export function blueprint(spec: ClusterSpec): Blueprint {
 
 /** True if two specs render different bundles. That is a change even if the plan has no steps. */
 export function changesBundle(before: ClusterSpec | undefined, after: ClusterSpec | undefined): boolean {
-  if (before === undefined || after === undefined || before === after) return false
+  if (before === undefined || after === undefined || before === after || !ownsBundle(after)) return false
   return bundleChanges(blueprint(before).bundle, blueprint(after).bundle).length > 0
 }
 

@@ -20,6 +20,7 @@ const NOT_OBSERVED: ProblemFields = {
  * @returns The differences, or the problem that prevents the comparison.
  */
 export function compareWithSpec(spec: ClusterSpec, facts: Facts): Comparison {
+  if (facts.imported?.problem !== undefined) return { problem: { ...facts.imported.problem, retry: 'later' } }
   if (facts.apiSilent === true || Object.keys(facts.providerErrors ?? {}).length > 0) return { problem: NOT_OBSERVED }
   const machines = Object.entries(facts.machines).map(
     ([name, machine]) => [name, { ...machine, ...(machine.host && { host: maintained(spec, machine.host) }) }] as const,

@@ -5,6 +5,7 @@ import { chartRisk } from '../core/manifests/chart-values.ts'
 import type { ChartUse } from '../core/manifests/model.ts'
 import type { Component } from '../core/model/component.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
+import { ownsBundle } from '../core/model/bundle.ts'
 
 /** What the engine does to components and `charts` entries as soon as a change of the spec is merged. */
 export function compareComponents(
@@ -14,6 +15,7 @@ export function compareComponents(
 ): Pick<ManifestChanges, 'losses' | 'notes'> {
   if (before === undefined || after === undefined || before === after || after.lifecycle === 'destroy')
     return { losses: [], notes: [] }
+  if (!ownsBundle(after)) return { losses: [], notes: [] }
   const remaining = new Map(componentsOf(after).map((component) => [component.name, component]))
   const installed = componentsOf(before).filter(({ owner }) => owner === 'engine')
   const losses = installed.flatMap((component) =>

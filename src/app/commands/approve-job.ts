@@ -40,6 +40,8 @@ export async function approveJob(
   if (stored?.job.state === 'running') return describeRunning(stored.job, await app.store.now())
   const isWaiting = stored?.job.state === 'waiting'
   const destroysAll = stored?.plan !== undefined && destroysCluster(stored.plan)
+  if (command === 'destroy' && stored?.plan?.steps.some(({ kind }) => kind === 'forget-import') === true)
+    return 'is imported, so there is nothing to destroy. Applying its plan only makes Slipway forget it.'
   if (command === 'destroy' && !destroysAll)
     return 'is not marked for destruction. Merge `lifecycle: destroy` into its cluster file first.'
   if (stored?.job.state === 'succeeded' && stored.asked === cluster.wanted?.asked)

@@ -63,6 +63,7 @@ function summarize(spec: ClusterSpec, components: readonly Component[]): NonNull
   const etcd = spec.backup?.etcd
   return {
     ...(spec.lifecycle === 'destroy' && { destroy: true }),
+    ...(spec.imported && { imported: true }),
     machines: spec.machines.map(({ name, role, optional }) => ({ name, role, ...(optional && { optional: true }) })),
     components: components.map(({ name, namespace, owner, source }) => ({
       name,

@@ -28,6 +28,7 @@ import { readBudget } from './read-budget.ts'
 import { reviewObjects } from './review-objects.ts'
 import { reviewSecrets } from './review-secrets.ts'
 import { runnerObjections } from '../runners/runner-denials.ts'
+import { changesConnection, withoutConnection } from './changed-connection.ts'
 
 /** Clusters that one pull request may touch. Each is read and planned, and a comment holds about this many. */
 const MAX_CLUSTERS = 50
@@ -155,13 +156,19 @@ async function loadCluster(
   const durations = pull.fork
     ? undefined
     : (await app.store.get<StepDurationsDocument>(keys.pace(info, cluster)))?.value.pace
+  const before = mergeBase.trees.get(cluster) ?? { cluster, files: new Map<string, string>() }
+  const previous =
+    specChanged && mergeBase.commit !== undefined && before.specBlob !== undefined
+      ? await deriveCluster(app, info, mergeBase.commit, cluster, undefined)
+      : undefined
   let derived = await deriveCluster(app, info, pull.head, cluster, facts)
+  if (facts !== undefined && changesConnection(previous?.spec, derived.spec))
+    derived = await deriveCluster(app, info, pull.head, cluster, { ...facts, facts: withoutConnection(facts.facts) })
   const { bundle, seed, file } = derived
   if (baseChanged && mergeBase.commit !== undefined && base.commit !== undefined) {
     derived = await deriveMerged(app, info, derived, { mergeBase: mergeBase.commit, tip: base.commit, head: pull.head })
   }
   const problems: ProblemFields[] = collisions.filter((collision) => collision.file === file)
-  const before = mergeBase.trees.get(cluster) ?? { cluster, files: new Map<string, string>() }
   let headDifference: BundleDifference | undefined
   let baseDifference: BundleDifference | undefined
   try {
@@ -171,10 +178,6 @@ async function loadCluster(
     problems.push(permanentProblem(error))
   }
   const otherKeyType = pull.fork || !derived.spec ? undefined : await keyTypeMismatch(app, info, derived.spec)
-  const previous =
-    specChanged && mergeBase.commit !== undefined && before.specBlob !== undefined
-      ? await deriveCluster(app, info, mergeBase.commit, cluster, undefined)
-      : undefined
   if (previous?.spec && derived.spec && derived.plan) problems.push(...introducedProblems(previous.spec, derived.spec))
   const mergedWith = baseChanged ? pull.baseBranch : undefined
   const planned = derived.mergedSpec ?? derived.spec

@@ -1,6 +1,6 @@
 import { blueprint } from '../../blueprint/blueprint.ts'
 import { resolveVersions } from '../../blueprint/versions.ts'
-import type { Bundle } from '../../core/model/bundle.ts'
+import { type Bundle, ownsBundle } from '../../core/model/bundle.ts'
 import type { Component } from '../../core/model/component.ts'
 import { noFacts } from '../../core/model/facts.ts'
 import { clusterFile, type PickedFile, pickFile, yamlNames } from '../../core/layout.ts'
@@ -76,12 +76,15 @@ export function deriveText(
   try {
     const implied = blueprint(spec)
     const planned = planCluster(spec, implied, observed)
+    // Another engine may sync the directory that the bundle would be written to.
+    const isRefused = planned.problems.some(
+      ({ code }) => code === 'plan.foreign-engine' || code === 'plan.import-changed',
+    )
     return {
       ...base,
       spec,
-      bundle: implied.bundle,
+      ...(ownsBundle(spec) && !isRefused && { bundle: implied.bundle, seed: implied.seed }),
       components: implied.components,
-      seed: implied.seed,
       problems: planned.problems,
       ...(planned.plan === undefined || planned.problems.length > 0 ? {} : { plan: planned.plan }),
     }

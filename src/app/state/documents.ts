@@ -258,6 +258,7 @@ export type FactsDocument = Infer<typeof FactsDocument>
 /** What reports need of the merged spec. */
 const SpecSummary = z.object({
   destroy: z.literal(true).exactOptional(),
+  imported: z.literal(true).exactOptional(),
   machines: z.array(z.object({ name: z.string(), role: z.string(), optional: z.literal(true).exactOptional() })),
   components: z.array(
     z.object({

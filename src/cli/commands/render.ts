@@ -10,6 +10,7 @@ import {
   bundleChanges,
   emptyAppsWarning,
   isSeeded,
+  ownsBundle,
 } from '../../core/model/bundle.ts'
 import { bootstrappedByFlux, gitopsDirectory, secretsDirectory } from '../../core/layout.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
@@ -98,6 +99,7 @@ function summary(changes: number, written: boolean): string {
 }
 
 async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<Rendered> {
+  if (!ownsBundle(spec)) return { cluster: spec.name, files: new Map(), changes: [] }
   const { apps } = spec.gitops
   const bootstrapped = bootstrappedByFlux(spec.name, await workspace.paths(`clusters/${spec.name}`))
   if (bootstrapped !== undefined) throw new Problem(bootstrapped)

@@ -1,3 +1,5 @@
+import type { ClusterSpec } from '../spec/cluster-spec.ts'
+
 /** Maps repository paths (no leading `/` or `./`) to file contents. Paths are sorted, and contents end in a newline. */
 export type Bundle = ReadonlyMap<string, string>
 
@@ -35,4 +37,12 @@ export function isSeeded(exists: { readonly apps: boolean; readonly bundle: bool
 /** The warning for an empty `apps` directory that is not seeded, without final punctuation. */
 export function emptyAppsWarning(directory: string): string {
   return `\`${directory}\` is empty: the GitOps engine will report an error and leave workloads unchanged. Add your manifests before you merge`
+}
+
+/**
+ * False for an imported cluster without Slipway's engine. Its `gitops/` directory is then left alone: the user's engine
+ * may sync it, and would prune whatever was removed from it.
+ */
+export function ownsBundle({ imported, gitops }: ClusterSpec): boolean {
+  return imported === undefined || gitops.engine !== 'none'
 }

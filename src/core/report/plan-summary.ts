@@ -1,5 +1,6 @@
 import type { Destruction, Plan } from '../model/plan.ts'
 import { IMPACTS, type Impact, type PlannedStep, moreDisruptive, stepDefinition } from '../model/step.ts'
+import { importHeadline } from './imported.ts'
 
 /** A plan without the step payloads, which reports do not need. */
 export type PlanView = Omit<Plan, 'steps'> & { readonly steps: readonly Omit<PlannedStep, 'step'>[] }
@@ -22,6 +23,8 @@ export function headline(
   beyond: BeyondPlan = {},
 ): string {
   if (plan.steps.length === 0) return beyond.changes === true ? 'no machine changes' : 'nothing to change'
+  const record = beyond.changes === true ? undefined : importHeadline(plan.steps)
+  if (record !== undefined) return record
   const joining = plan.machines.filter(({ change }) => change === 'joins').length
   const parts = plan.steps.some(({ id }) => stepDefinition(id.split('/')[0] ?? '')?.role === 'init')
     ? [`a new cluster of ${count(joining, 'machine')}`]

@@ -37,10 +37,16 @@ import {
 } from './widgets.ts'
 import { volumesSection } from './volumes-section.ts'
 
+const IMPORTED = html`<p class="card quiet">
+  This cluster is imported. Slipway does not manage its machines, certificates or datastore backups.
+</p>`
+
 export function clusterPage(viewer: Viewer, view: ClusterView, history: Page<RunView>, now: number): Markup {
   const { repository, document, facts, job, keys } = view
   const { cluster, wanted: desired } = document
   const isCertificate = ({ what }: KeyRow): boolean => what.endsWith('certificates')
+  const isImported = view.spec?.imported === true
+  const hasComponents = !isImported || view.spec.components.length > 0
   return page(
     { title: cluster, viewer, section: 'Clusters', refreshSeconds: activeRefresh([job?.job]) ?? IDLE_REFRESH_SECONDS },
     html`<div class="title">
@@ -57,7 +63,7 @@ export function clusterPage(viewer: Viewer, view: ClusterView, history: Page<Run
         ['GitOps', gitopsStatus(view)],
         ['Inspected', facts ? html`${relativeTime(facts.receivedAt, now)} by ${facts.runner}` : 'never'],
       ])}
-      ${section('Nodes', nodes(view))} ${section('Components', components(view))}
+      ${section('Nodes', nodes(view))} ${hasComponents && section('Components', components(view))}
       ${volumesSection(cluster, facts?.facts.kubernetes?.volumes, now)}
       ${section('History', html`${runsTable(history.items, now)}${pager(`${clusterPath(repository, cluster)}/runs`, undefined, history.next)}`)}
       ${section(
@@ -67,8 +73,7 @@ export function clusterPage(viewer: Viewer, view: ClusterView, history: Page<Run
           now,
         ),
       )}
-      ${section('Certificates', certificates(keys.filter(isCertificate), now))}
-      ${section('Backups', backups(view, now))}`,
+      ${isImported ? section('Certificates and backups', IMPORTED) : [section('Certificates', certificates(keys.filter(isCertificate), now)), section('Backups', backups(view, now))]}`,
   )
 }
 
@@ -115,7 +120,11 @@ function nodes(view: ClusterView): Markup {
         html`${vm.vmid} on ${vm.node}<small>${vm.cores} cores, ${Math.round(vm.memoryMiB / 102.4) / 10} GiB</small>`,
     ]
   })
-  return table(['Node', 'Status', 'Role', 'Kubelet', 'Address', 'OS', 'VM'], rows)
+  const columns = ['Node', 'Status', 'Role', 'Kubelet', 'Address', ...(view.spec?.imported ? [] : ['OS', 'VM'])]
+  return table(
+    columns,
+    rows.map((row) => row.slice(0, columns.length)),
+  )
 }
 
 /** The engine reports one status for the whole bundle, so its components share it. */

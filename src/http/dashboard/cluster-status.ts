@@ -27,6 +27,7 @@ export function clusterStatus(view: ClusterView, now: number): Status {
   if (job?.state === 'running' && offlineSince(job, now) !== undefined) return ['warn', 'Runner offline']
   const unfinished = job && UNFINISHED[job.state]
   if (unfinished) return unfinished
+  if (spec?.imported && spec.destroy) return ['quiet', 'No longer managed']
   if (facts?.apiSilent) return ['bad', 'Unreachable']
   if (problem) return ['warn', 'Needs attention']
   if (facts === undefined) return ['quiet', 'Not inspected']

@@ -215,8 +215,11 @@ export function factsAfter(step: Step, facts: Facts): Facts {
         components: { ...kubernetes.components, [step.component.name]: step.componentDigest },
       }))
     case 'record-import':
-    case 'forget-import':
-      return facts
+      return { ...facts, imported: { ...facts.imported, recorded: step.caFingerprint } }
+    case 'forget-import': {
+      const { recorded: _, ...imported } = facts.imported ?? {}
+      return { ...facts, imported }
+    }
     case 'set-volume-retention':
       return withKubernetes(facts, (kubernetes) => {
         const { retention: _, ...volumes } = {

@@ -9,6 +9,7 @@ import { finishRun, withCores } from '../app/built-cluster.ts'
 import { enrolled } from '../app/fake-runner.ts'
 import { type Harness, harness, homeSpec } from '../app/harness.ts'
 import { jobOf, merged } from '../app/scenario.ts'
+import { CA, importedFacts, importedFile, OWN_FLUX } from '../core/imported-spec.ts'
 
 const TOKEN = 't'.repeat(32)
 const OTHER: RepoRef = { forge: 'github', id: '999' }
@@ -248,4 +249,18 @@ test('shows an overdue backup in the list and on the cluster page', async () => 
   await ada.signIn()
   expect(await ada.text('/')).toMatch(/overdue.*<small>backup</s)
   expect(await ada.text(`/clusters/github/${h.forge.repo.id}/home`)).toMatch(/Backups.*Overdue.*0 3 \* \* \*/s)
+})
+
+test('shows the nodes of an imported cluster, and does not ask for backups', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  await merged(h, { spec: importedFile(OWN_FLUX) })
+  await runner.facts({ ...importedFacts({ recorded: CA }), takenAt: await h.app.store.now() })
+  await h.drain()
+  const ada = visitor(h)
+  await ada.signIn()
+  const html = await ada.text(`/clusters/${h.forge.name}/${h.forge.repo.id}/home`)
+  expect(html).toContain('talos')
+  expect(html).toContain('This cluster is imported')
+  expect(html).not.toMatch(/spec\.backup|>VM</)
 })

@@ -3,6 +3,7 @@ import type { ImportedSpec } from '../../spec/cluster-spec.ts'
 import { retentionNotes } from '../../volumes/plan.ts'
 import { componentNotes } from '../component.ts'
 import type { ClusterContext } from '../context.ts'
+import { listNames } from '../name-list.ts'
 
 type Context = ClusterContext<ImportedSpec>
 
@@ -13,7 +14,7 @@ export function importedNotes(context: Context): readonly string[] {
     return [
       `${spec.name} is imported, so nothing in it is destroyed. Its workloads, volumes and GitOps engine stay as they are`,
     ]
-  return [...engineNotes(context), ...componentNotes(context), ...retentionNotes(context)]
+  return [...engineNotes(context), ...overlapNotes(context), ...componentNotes(context), ...retentionNotes(context)]
 }
 
 function engineNotes({ spec: { name, gitops }, facts }: Context): readonly string[] {
@@ -35,4 +36,13 @@ function engineNotes({ spec: { name, gitops }, facts }: Context): readonly strin
       ({ engine }) =>
         `${ADDON_NAMES[engine]} keeps running and syncing, but Slipway no longer updates it or its bundle`,
     )
+}
+
+/** An engine adopts a Helm release or an object that has the name of one of its own. */
+function overlapNotes({ spec, facts }: Context): readonly string[] {
+  const names = [...Object.keys(spec.components), ...Object.keys(spec.charts ?? {})]
+  if (names.length === 0 || facts.gitops?.installedDigest !== undefined) return []
+  return [
+    `Check that ${spec.name} does not already run ${listNames(names)}: the engine would take over or duplicate that installation`,
+  ]
 }

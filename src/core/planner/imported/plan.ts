@@ -8,6 +8,7 @@ import { PlanDraft } from '../draft.ts'
 import { planGitops } from '../gitops.ts'
 import { importedNotes } from './notes.ts'
 import { checkNotBuilt, preflightImported } from './preflight.ts'
+import { rootAccessNotes } from '../../policy/root-access.ts'
 
 type Context = ClusterContext<ImportedSpec>
 
@@ -32,9 +33,11 @@ export function planImported(context: Context): { readonly plan?: Plan; readonly
     if (spec.gitops.engine !== 'none') {
       planComponents(context, draft)
       planGitops(context, draft)
+      planAwaitEngine(context, draft)
     }
   }
-  const notes = importedNotes(context)
+  const installs = draft.ids('apply-component', 'install-engine').length > 0
+  const notes = [...importedNotes(context), ...(installs ? rootAccessNotes(spec) : [])]
   return {
     plan: finalizePlan({
       cluster: spec.name,
@@ -56,6 +59,18 @@ function planRecord({ spec: { name, imported }, facts }: Context, draft: PlanDra
     step: { kind: 'record-import', cluster: name, ...imported },
     impact: 'nothing',
     summary: "the runner records the cluster's CA",
+  })
+}
+
+/** The nodes are the user's concern, so a run does not wait for them. */
+function planAwaitEngine({ spec: { name } }: Context, draft: PlanDraft): void {
+  if (draft.ids('apply-component', 'point-engine').length === 0) return
+  draft.add({
+    id: `await-cluster/${name}`,
+    step: { kind: 'await-cluster', cluster: name, nodes: [] },
+    after: draft.leaves,
+    impact: 'nothing',
+    summary: 'the engine has synced',
   })
 }
 

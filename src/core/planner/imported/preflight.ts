@@ -72,7 +72,7 @@ function checkObserved({ spec, facts }: Context): readonly ProblemFields[] {
   if (facts.imported !== undefined && facts.kubernetes !== undefined) return []
   if (facts.imported?.problem !== undefined) return [{ ...facts.imported.problem, retry: 'later' }]
   const problem = { code: 'plan.import-unseen', retry: 'later' } as const
-  if (facts.imported !== undefined || facts.apiSilent === true)
+  if (facts.apiSilent === true)
     return [
       {
         ...problem,
