@@ -1,7 +1,7 @@
 import { componentCharts, componentsOf } from '../../templates/components/index.ts'
 import { canonical } from '../core/canonical.ts'
 import { type DataLoss, type ManifestChanges, possibleLoss } from '../core/manifests/changes.ts'
-import { chartRisk } from '../core/manifests/chart-values.ts'
+import { chartRisk } from '../core/manifests/charts/chart-values.ts'
 import type { ChartUse } from '../core/manifests/model.ts'
 import type { Component } from '../core/model/component.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'

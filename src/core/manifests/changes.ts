@@ -1,5 +1,5 @@
 import { canonical, digest } from '../canonical.ts'
-import { chartNotes, chartRisk } from './chart-values.ts'
+import { chartNotes, chartRisk } from './charts/chart-values.ts'
 import { groupKind, isSameJson, textAt } from './documents.ts'
 import { ENGINE_RULES } from './engines.ts'
 import { applicationSources, dataAnchors, deletesItsObjects, lossOf, storageSize } from './kinds.ts'

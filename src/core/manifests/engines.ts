@@ -1,10 +1,10 @@
 import { digest } from '../canonical.ts'
 import { valueAt } from '../json.ts'
 import type { EngineName } from '../spec/cluster-spec.ts'
-import { chartIdentity } from './chart-sources.ts'
+import { chartIdentity } from './charts/chart-sources.ts'
 import { type Fields, groupKind, isFields, mergePatch, textAt } from './documents.ts'
 import { kustomizationIn, kustomize, transform } from './kustomize.ts'
-import { type Installation, localChart, template } from './local-chart.ts'
+import { type Installation, localChart, template } from './charts/local-chart.ts'
 import { type Build, concatBuilds, unresolvedBuild } from './model.ts'
 import {
   ancestors,

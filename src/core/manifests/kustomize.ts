@@ -1,6 +1,6 @@
 import { digest } from '../canonical.ts'
 import { valueAt } from '../json.ts'
-import { kustomizeChart } from './chart-sources.ts'
+import { kustomizeChart } from './charts/chart-sources.ts'
 import { type Fields, groupKind, isFields, listAt, mergePatch, textAt, textsAt } from './documents.ts'
 import { isClusterScoped } from './kinds.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'

@@ -6,7 +6,7 @@ import { groupKind, mergePatch, textAt } from './documents.ts'
 import { ENGINE_RULES } from './engines.ts'
 import { isClusterScoped, lossOf } from './kinds.ts'
 import { transform } from './kustomize.ts'
-import { localChart } from './local-chart.ts'
+import { localChart } from './charts/local-chart.ts'
 import {
   type Build,
   type ManifestObject,
@@ -19,7 +19,7 @@ import {
 import { type NestedSync, nestedSyncs } from './nested-syncs.ts'
 import { ancestors, isSameRepository } from './paths.ts'
 import type { ManifestReader } from './reader.ts'
-import { chartsOf, type ReleaseContext } from './releases.ts'
+import { chartsOf, type ReleaseContext } from './charts/releases.ts'
 import { substitute, type Variables } from './variables.ts'
 
 /** A directory to sync, and the object that says so. */

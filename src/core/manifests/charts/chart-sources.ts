@@ -1,9 +1,9 @@
-import { valueAt } from '../json.ts'
-import { type Fields, isFields, listAt, textAt, textsAt } from './documents.ts'
-import { applicationSources } from './kinds.ts'
-import type { ChartUse } from './model.ts'
-import { isSameRepository, joinPath } from './paths.ts'
-import type { ManifestReader } from './reader.ts'
+import { valueAt } from '../../json.ts'
+import { type Fields, isFields, listAt, textAt, textsAt } from '../documents.ts'
+import { applicationSources } from '../kinds.ts'
+import type { ChartUse } from '../model.ts'
+import { isSameRepository, joinPath } from '../paths.ts'
+import type { ManifestReader } from '../reader.ts'
 
 /** One or more sources of values. A partly encrypted one is in both lists. */
 export type ValueLayers = Pick<ChartUse, 'values' | 'unread'>

@@ -1,12 +1,12 @@
-import { digest } from '../canonical.ts'
-import { valueAt } from '../json.ts'
+import { digest } from '../../canonical.ts'
+import { valueAt } from '../../json.ts'
 import { chartIdentity, chartMetadata, concatLayers, type ValueLayers, valuesInFile } from './chart-sources.ts'
 import { mergedValues } from './chart-values.ts'
-import { type Fields, listAt, textAt } from './documents.ts'
-import { mentionsData } from './kinds.ts'
-import { type Build, type ChartUse, concatBuilds, unresolvedBuild } from './model.ts'
-import { childPath } from './paths.ts'
-import type { ManifestReader } from './reader.ts'
+import { type Fields, listAt, textAt } from '../documents.ts'
+import { mentionsData } from '../kinds.ts'
+import { type Build, type ChartUse, concatBuilds, unresolvedBuild } from '../model.ts'
+import { childPath } from '../paths.ts'
+import type { ManifestReader } from '../reader.ts'
 
 export type Installation = Pick<ChartUse, 'releaseName' | 'namespace' | 'installedByHelm'> & ValueLayers
 

@@ -1,4 +1,4 @@
-import { valueAt } from '../json.ts'
+import { valueAt } from '../../json.ts'
 import {
   argoValues,
   chartIdentity,
@@ -13,12 +13,12 @@ import {
   valuesInFile,
   valuesInText,
 } from './chart-sources.ts'
-import type { ConfigData, ConfigReference } from './config-data.ts'
-import { groupKind, isFields, listAt, textAt, textsAt } from './documents.ts'
-import { applicationSources } from './kinds.ts'
-import type { ChartUse, ManifestObject } from './model.ts'
-import type { SyncContext } from './nested-syncs.ts'
-import { isSameRepository, joinPath } from './paths.ts'
+import type { ConfigData, ConfigReference } from '../config-data.ts'
+import { groupKind, isFields, listAt, textAt, textsAt } from '../documents.ts'
+import { applicationSources } from '../kinds.ts'
+import type { ChartUse, ManifestObject } from '../model.ts'
+import type { SyncContext } from '../nested-syncs.ts'
+import { isSameRepository, joinPath } from '../paths.ts'
 
 export interface ReleaseContext extends SyncContext {
   readonly objects: ReadonlyMap<string, ManifestObject>

@@ -1,5 +1,5 @@
-import { valueAt } from '../json.ts'
-import { type Fields, isFields, textAt } from './documents.ts'
+import { valueAt } from '../../json.ts'
+import { type Fields, isFields, textAt } from '../documents.ts'
 
 /**
  * The names that bjw-s's app-template gives its claims, by the path of their entry in the values. Since version 4, a

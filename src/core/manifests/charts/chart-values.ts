@@ -1,6 +1,6 @@
 import { appTemplateClaimNames } from './app-template.ts'
-import { type Fields, isFields, isSameJson, mergePatch, textAt } from './documents.ts'
-import type { ChartUse } from './model.ts'
+import { type Fields, isFields, isSameJson, mergePatch, textAt } from '../documents.ts'
+import type { ChartUse } from '../model.ts'
 
 /**
  * Why a change to a chart's installation may delete its volume claims: a clause without final punctuation. Charts are
