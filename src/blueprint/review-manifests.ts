@@ -1,8 +1,9 @@
 import { canonical } from '../core/canonical.ts'
 import { differingKeys } from '../core/differing-keys.ts'
-import { POLICY_FILE, yamlNames } from '../core/layout.ts'
+import { clusterFile, POLICY_FILE, yamlNames } from '../core/layout.ts'
 import { type ManifestCache, ReviewParser } from '../core/manifests/cache.ts'
 import {
+  combineChanges,
   compareManifests,
   type DataLoss,
   type ManifestChanges,
@@ -10,14 +11,15 @@ import {
   possibleLoss,
 } from '../core/manifests/changes.ts'
 import { lossOf } from '../core/manifests/kinds.ts'
-import type { RepositoryFiles, ResolvedManifests } from '../core/manifests/model.ts'
+import type { RepositoryFiles, ResolvedManifests, SyncTarget } from '../core/manifests/model.ts'
 import { resolveChange } from '../core/manifests/resolve.ts'
 import { Problem } from '../core/model/problem.ts'
 import type { ManifestReview } from '../core/report/manifests.ts'
-import type { Repository } from '../core/spec/cluster-spec.ts'
+import type { EngineName, Repository } from '../core/spec/cluster-spec.ts'
 import { type BundleChange, compareBundles } from './review-bundle.ts'
 import { compareComponents } from './review-components.ts'
-import { appsUnitFiles, type ClusterSync, clustersWithEngine, specFiles, syncOf } from './review-target.ts'
+import { compareExisting, type ExistingChanges } from './review-existing.ts'
+import { appsUnitFiles, type ClusterSync, clustersWithEngine, existingTargetOf, specFiles, syncOf } from './review-target.ts'
 
 /** A repository before and after a change. */
 export interface RepositoryChange {
@@ -29,7 +31,7 @@ export interface RepositoryChange {
 /** Files that Slipway reads or writes itself. */
 const OWN_FILE = /^clusters\/[^/]+\/(?:cluster\.ya?ml$|gitops\/)/
 
-/** For each existing cluster, what its engine will add, change and delete. Clusters without changes are left out. */
+/** For each cluster with a running engine, what its engine will add, change and delete. Clusters without changes are left out. */
 export async function reviewManifests(
   change: RepositoryChange,
   cache?: ManifestCache,
@@ -41,62 +43,80 @@ export async function reviewManifests(
   ]
   const userFiles = new Set(changed.filter((path) => !OWN_FILE.test(path) && !yamlNames(POLICY_FILE).includes(path)))
   const isTouched = (cluster: string): boolean => changed.some((path) => path.startsWith(`clusters/${cluster}/`))
-  const clusters = clustersWithEngine(before).filter((cluster) => userFiles.size > 0 || isTouched(cluster))
+  if (changed.length === 0) return []
+  const running = clustersWithEngine(before)
+  const clusters = [...new Set([...running, ...clustersWithEngine(after)])].sort()
+  const isAffected = (cluster: string): boolean => userFiles.size > 0 || isTouched(cluster)
   const texts = {
-    before: await readExisting(before, [...clusters.flatMap(specFiles), ...clusters.flatMap(appsUnitFiles)]),
+    before: await readExisting(before, [...running.flatMap(specFiles), ...running.filter(isAffected).flatMap(appsUnitFiles)]),
     after: await readExisting(after, clusters.filter(isTouched).flatMap(specFiles)),
   }
   const context = { ...change, changed, userFiles, parser: new ReviewParser(cache) }
   const reviews: ManifestReview[] = []
   for (const cluster of clusters) {
-    const old = syncOf(cluster, texts.before, change.repository)
-    if (old === undefined || old.spec?.lifecycle === 'destroy') continue
-    // Without a valid spec with an engine the bundle is not rendered again, so the engine keeps syncing the same directory.
-    const proposed = syncOf(cluster, texts.after, change.repository)
-    const now = proposed?.spec === undefined ? old : proposed
-    const { losses, objects, notes } = combine([
-      await compareResolved(context, old, now),
-      { ...compareComponents(old.spec, now.spec, now.file), objects: [] },
-    ])
-    if (losses.length + objects.length + notes.length > 0)
-      reviews.push({ cluster, engine: old.target.engine, objects, losses, notes })
+    const [was, is] = [texts.before, isTouched(cluster) ? texts.after : texts.before].map((side) =>
+      existingTargetOf(cluster, side, change.repository),
+    )
+    // The user's own tree may have a `clusters/NAME/apps` directory too.
+    const hasBundle = appsUnitFiles(cluster).some((file) => before.files.has(file))
+    const isManaged = running.includes(cluster) && isAffected(cluster) && (hasBundle || (was ?? is) === undefined)
+    const managed = isManaged ? await compareManaged(context, cluster, texts) : undefined
+    const existing = await withinLimits(context, [was, is], clusterFile(cluster), () =>
+      compareExisting(context, cluster, was, is),
+    )
+    const { losses, objects, notes } = combineChanges([managed ?? NO_CHANGES, existing])
+    const { problems = [] } = existing
+    const engine = managed?.engine ?? (was ?? is)?.engine
+    if (engine !== undefined && losses.length + objects.length + notes.length + problems.length > 0)
+      reviews.push({ cluster, engine, objects, losses, notes, ...(problems.length > 0 && { problems }) })
   }
   return reviews
+}
+
+/** The changes in a cluster whose engine Slipway installed. `undefined` if it has none. */
+async function compareManaged(
+  context: ReviewContext,
+  cluster: string,
+  texts: Readonly<Record<'before' | 'after', ReadonlyMap<string, string>>>,
+): Promise<(ManifestChanges & { readonly engine: EngineName }) | undefined> {
+  const old = syncOf(cluster, texts.before, context.repository)
+  if (old === undefined || old.spec?.lifecycle === 'destroy') return undefined
+  // Without a valid spec with an engine the bundle is not rendered again, so the engine keeps syncing the same directory.
+  const proposed = syncOf(cluster, texts.after, context.repository)
+  const now = proposed?.spec === undefined ? old : proposed
+  const resolved = await withinLimits(context, [old.target, now.target], old.file, async () =>
+    combineChanges([
+      await compareSyncs(context, old, now),
+      await compareOldDirectory(context, old, now),
+      await compareBundles(context, old, now),
+    ]),
+  )
+  const components = { ...compareComponents(old.spec, now.spec, now.file), objects: [] }
+  return { ...combineChanges([resolved, components]), engine: old.target.engine }
 }
 
 function readExisting(repository: RepositoryFiles, paths: readonly string[]): Promise<ReadonlyMap<string, string>> {
   return repository.read(paths.filter((path) => repository.files.has(path)))
 }
 
-/** Joins comparisons that may overlap. The first one to mention an object describes it. */
-function combine(all: readonly ManifestChanges[]): ManifestChanges {
-  const keyOf = ({ kind, name }: Pick<DataLoss, 'kind' | 'name'>): string => `${kind} ${name}`
-  const append = <T extends Pick<DataLoss, 'kind' | 'name'>>(known: readonly T[], more: readonly T[]): readonly T[] => {
-    const keys = new Set(more.length === 0 ? [] : known.map(keyOf))
-    return [...known, ...more.filter((one) => !keys.has(keyOf(one)))]
-  }
-  return all.reduce((known, more) => ({
-    losses: append(known.losses, more.losses),
-    objects: append(known.objects, more.objects),
-    notes: [...known.notes, ...more.notes],
-  }))
-}
-
 interface ReviewContext extends BundleChange {
+  readonly repository: Repository
   readonly userFiles: ReadonlySet<string>
 }
 
-async function compareResolved(context: ReviewContext, old: ClusterSync, now: ClusterSync): Promise<ManifestChanges> {
+/** Manifests that are too complex to compare need approval like a deletion. */
+async function withinLimits(
+  context: ReviewContext,
+  [old, now]: readonly [SyncTarget | undefined, SyncTarget | undefined],
+  file: string,
+  compare: () => Promise<ExistingChanges>,
+): Promise<ExistingChanges> {
   try {
-    return combine([
-      await compareSyncs(context, old, now),
-      await compareOldDirectory(context, old, now),
-      await compareBundles(context, old, now),
-    ])
+    return await compare()
   } catch (error) {
     if (!(error instanceof Problem) || error.code !== 'manifests.too-complex') throw error
-    const fields = { kind: 'the objects of', name: old.target.directory, detail: error.what, file: old.file }
-    const revision = [now.target, [...context.userFiles].map((path) => [path, context.after.files.get(path)])]
+    const fields = { kind: 'the objects of', name: (old ?? now)?.directory ?? '', detail: error.what, file }
+    const revision = [now, [...context.userFiles].map((path) => [path, context.after.files.get(path)])]
     return { ...NO_CHANGES, losses: [possibleLoss(fields, revision)] }
   }
 }

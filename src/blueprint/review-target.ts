@@ -1,6 +1,7 @@
 import { valueAt } from '../core/json.ts'
 import { clusterFile, gitopsDirectory, pickFile, yamlNames } from '../core/layout.ts'
-import { listAt, parseManifest, textAt } from '../core/manifests/documents.ts'
+import { listAt, parseManifest, textAt, textsAt } from '../core/manifests/documents.ts'
+import { type ExistingTarget, existingTarget, targetOfExisting } from '../core/manifests/existing-root.ts'
 import type { RepositoryFiles, SyncTarget } from '../core/manifests/model.ts'
 import { joinPath } from '../core/manifests/paths.ts'
 import type { ClusterSpec, EngineName, Repository } from '../core/spec/cluster-spec.ts'
@@ -35,7 +36,7 @@ export function appsUnitFiles(name: string): readonly [string, string] {
 /**
  * The directory that a cluster's engine syncs. The committed bundle decides if it is among the texts, because it may lag
  * behind the spec. An invalid spec still has a running engine, so its fields are then read as they are.
- * @returns `undefined` for a cluster without an engine.
+ * @returns `undefined` for a cluster without an engine that Slipway installed.
  */
 export function syncOf(
   cluster: string,
@@ -51,10 +52,36 @@ export function syncOf(
     path: textAt(gitops, 'apps'),
     postBuild: named === 'flux' ? valueAt(gitops, 'postBuild') : undefined,
   }
-  if (engine === 'none') return undefined
+  if (engine === 'none' || (committedUnit(cluster, texts) === undefined && valueAt(gitops, 'existing') !== undefined)) return undefined
   const directory = joinPath('', path || `clusters/${cluster}/apps`) ?? ''
   const repositoryUrl = (spec?.gitops.repository ?? repository).sshUrl
   return { cluster, file, spec, target: { engine, directory, repositoryUrl, postBuild } }
+}
+
+/**
+ * What the user's own engine syncs in an imported cluster. It keeps running whatever becomes of the cluster file, so an
+ * invalid one is read as it is.
+ */
+export function existingTargetOf(
+  cluster: string,
+  texts: ReadonlyMap<string, string>,
+  repository: Repository,
+): ExistingTarget | undefined {
+  const { file, text = '' } = pickFile(clusterFile(cluster), texts)
+  if (!text.includes('existing')) return undefined
+  const { spec } = parseClusterSpec(text, file, { repository })
+  if (spec !== undefined) return targetOfExisting(spec.gitops)
+  const gitops = valueAt(parseManifest(text).documents[0]?.value, 'spec', 'gitops')
+  const field = (key: string): string => textAt(gitops, 'existing', key)
+  const engine = (['argocd', 'fleet'] as const).find((name) => name === textAt(gitops, 'engine')) ?? 'flux'
+  const root = {
+    namespace: field('namespace'),
+    name: field('name'),
+    source: field('source') || field('name'),
+    paths: textsAt(gitops, 'existing', 'paths'),
+    recurse: field('recurse') === 'true',
+  }
+  return root.paths.length === 0 ? undefined : existingTarget(engine, root, repository.sshUrl)
 }
 
 function committedUnit(

@@ -113,7 +113,9 @@ export function planAffectedCluster(loaded: LoadedCluster): {
   readonly bundleFiles: BundleDifference['files']
 } {
   const { tree, previous, headDifference, otherKeyType, mergedWith } = loaded
-  const bootstrapped = bootstrappedByFlux(tree.cluster, [...tree.files.keys()])
+  // An invalid cluster file has problems of its own, and may describe that very Flux.
+  const mayInstall = loaded.derived.spec !== undefined && loaded.derived.spec.gitops.existing === undefined
+  const bootstrapped = mayInstall ? bootstrappedByFlux(tree.cluster, [...tree.files.keys()]) : undefined
   const problems = bootstrapped === undefined ? loaded.problems : [...loaded.problems, bootstrapped]
   const { plan: _, ...withoutPlan } = loaded.derived
   const derived: Derived =

@@ -28,6 +28,7 @@ export function buildCheck(
     ...(unplanned === undefined ? [] : [unplanned]),
     ...(proposed?.problems ?? []),
     ...secrets.problems,
+    ...manifests.flatMap(({ problems = [] }) => problems),
     ...planned.flatMap(({ derived }) => derived.problems.map((problem) => withPosition(derived, problem))),
   ]
   const outdated = planned.filter(({ missing }) => missing.length > 0)

@@ -193,9 +193,11 @@ async function buildDocument(
     ({ cluster, objects, notes }) =>
       objects.length + notes.length > 0 && !clusters.some((one) => one.cluster === cluster),
   )
+  const misread = manifests.flatMap(({ problems = [] }) => problems)
   const first = [
     review === undefined ? '' : reportDataLoss(manifests, plainText(describeDecision(review.decision), Infinity)),
     ...(unplanned === undefined ? [] : [`### Nothing was planned\n\n${problemList([unplanned])}\n`]),
+    misread.length === 0 ? '' : `### Merging would stop the GitOps engine\n\n${problemList(misread)}\n`,
     reportSecrets(secrets),
     uncommitted === undefined ? '' : `### The bundle was not committed\n\n${problemList([uncommitted])}\n`,
     ...(policy.policy && proposed?.policy

@@ -30,7 +30,7 @@ export async function reviewObjects(
   bundles: ReadonlyMap<string, string | null>,
 ): Promise<readonly ManifestReview[]> {
   const { head, base, mergeBase } = comparison
-  if (base.commit === undefined || base.trees.size === 0) return []
+  if (base.commit === undefined || base.trees.size + head.trees.size === 0) return []
   try {
     const commits = { tip: base.commit, mergeBase: mergeBase.commit ?? base.commit, head: head.commit }
     const change = await mergeResult(app, info, commits)

@@ -81,7 +81,9 @@ export const plan: CommandSpec<{
       }
       print('\n')
     }
-    const status = planned.some(({ plan: found }) => found === undefined)
+    const misread = manifests.flatMap(({ problems = [] }) => problems)
+    if (misread.length > 0) print(terminalProblems(misread))
+    const status = misread.length > 0 || planned.some(({ plan: found }) => found === undefined)
       ? 1
       : planned.some(({ plan: found }) => (found?.steps.length ?? 0) > 0)
         ? 2

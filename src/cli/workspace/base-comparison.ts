@@ -45,7 +45,8 @@ export async function compareWithBase(
     const before = await workspaceAt(copy, mergeBase)
     const existing = await clustersIn(before)
     const old = await committedFiles(before, mergeBase)
-    if (![...old.files.keys()].some((path) => path.startsWith('clusters/'))) return undefined
+    const isRunning = clusters.some(({ spec }) => spec?.gitops.existing !== undefined)
+    if (!isRunning && ![...old.files.keys()].some((path) => path.startsWith('clusters/'))) return undefined
     const parsed = existing.length === 0 ? [] : await readClusters(before, existing)
     const previous = new Map(parsed.map(({ cluster, spec }) => [cluster, spec]))
     const rootChanges = new Map(

@@ -89,6 +89,20 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
   return { losses: [...losses, ...unresolvedLosses(old, now)], objects, notes: [...new Set(notes)] }
 }
 
+/** Joins comparisons that may overlap. The first one to mention an object describes it. */
+export function combineChanges(all: readonly ManifestChanges[]): ManifestChanges {
+  const keyOf = ({ kind, name }: Pick<DataLoss, 'kind' | 'name'>): string => `${kind} ${name}`
+  const append = <T extends Pick<DataLoss, 'kind' | 'name'>>(known: readonly T[], more: readonly T[]): readonly T[] => {
+    const keys = new Set(more.length === 0 ? [] : known.map(keyOf))
+    return [...known, ...more.filter((one) => !keys.has(keyOf(one)))]
+  }
+  return all.reduce((known, more) => ({
+    losses: append(known.losses, more.losses),
+    objects: append(known.objects, more.objects),
+    notes: [...new Set([...known.notes, ...more.notes])],
+  }))
+}
+
 /** A loss that is not tied to one object. Approving it covers only this `revision`. */
 export function possibleLoss(fields: Pick<DataLoss, 'kind' | 'name' | 'detail' | 'file'>, revision: unknown): DataLoss {
   return { ...fields, certain: false, fingerprint: digest([fields.kind, fields.name, revision]) }
@@ -102,15 +116,18 @@ interface Index {
   readonly files: ReadonlySet<string>
   /** The IDs of objects whose own manifests were resolved. */
   readonly owners: ReadonlySet<string>
+  /** False if the root is a Flux Kustomization in Git that does not prune. */
+  readonly rootPrunes: boolean
 }
 
-function indexed({ objects, unresolved, files }: ResolvedManifests): Index {
+function indexed({ objects, unresolved, files, root }: ResolvedManifests): Index {
   return {
     objects: new Map(objects.map((object) => [object.id, object])),
     inputs: new Map(unresolved.map((input) => [inputKey(input), input])),
     named: new Map(unresolved.map((input) => [input.name, input])),
     files: new Set(files),
-    owners: new Set(objects.map(({ owner }) => owner.id)),
+    owners: new Set(objects.map(({ owner }) => owner.id || (root?.id ?? ''))),
+    rootPrunes: root?.kind !== 'Kustomization' || textAt(root.body, 'spec', 'prune') === 'true',
   }
 }
 
@@ -153,6 +170,7 @@ function containerKey({ body, name }: ManifestObject): readonly string[] {
 /** The engine reads the no-prune mark from the live object, so only a mark from before the change counts. */
 function isPruned({ body, owner }: ManifestObject, old: Index, now: Index): boolean {
   const rules = ENGINE_RULES[owner.engine]
+  if (owner.id === '') return (old.rootPrunes || now.rootPrunes) && !rules.retains(body, false)
   const [previous, current] = [old.objects.get(owner.id), now.objects.get(owner.id)]
   if (previous !== undefined && current === undefined)
     return owner.cascades && !rules.retains(body, true) && isPruned(previous, old, now)

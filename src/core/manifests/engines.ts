@@ -21,7 +21,7 @@ import type { ManifestReader } from './reader.ts'
 
 /** How an engine reads a directory, and how an object opts out of pruning. */
 interface EngineRules {
-  /** @param options - The source of an Argo CD Application, or the `fleet.yaml` of a Fleet bundle. */
+  /** @param options - See `NestedSync.options`. */
   read(reader: ManifestReader, directory: string, options: unknown, installation: Installation): Build
   /** @param ownerDeleted - The object goes because its Kustomization, Application or bundle is deleted. */
   retains(object: Fields, ownerDeleted: boolean): boolean
@@ -39,18 +39,32 @@ function fluxMark(object: Fields, name: string, value: string): boolean {
   return [annotation(object, key), textAt(object, 'metadata', 'labels', key)].some((one) => one.toLowerCase() === value)
 }
 
-/** YAML files that source-controller leaves out of its artifact. */
+/** YAML files that source-controller leaves out of its artifact by default. */
 const FLUX_EXCLUDED =
   /(?:^|\/)(?:\.github\/|\.circleci\/|(?:\.sops\.yaml|\.flux\.yaml|\.goreleaser\.yml|\.travis\.yml|\.gitlab-ci\.yml|\.drone\.yml|appveyor\.yml|cloudbuild\.yaml)$)/
+
+/**
+ * Any pattern, in any `.sourceignore` or in the GitRepository, replaces the default exclusions.
+ * @see fluxcd/source-controller, `SourceIgnoreFilter`
+ */
+function hasSourceIgnore(reader: ManifestReader): boolean {
+  return reader.below('').some((path) => baseName(path) === '.sourceignore' && /^(?!#).*\S/m.test(reader.text(path) ?? ''))
+}
 
 /**
  * Without a kustomization, Flux takes every YAML file below the directory, and builds each subdirectory that has one.
  * @see fluxcd/pkg, kustomize/kustomize_generator.go and sourceignore/sourceignore.go
  */
 const flux: EngineRules = {
-  read(reader, directory) {
-    const isPresent = (path: string): boolean =>
-      !FLUX_EXCLUDED.test(path) && !reader.isIgnored(path, '.sourceignore', '', ignoreRules)
+  read(reader, directory, options) {
+    reader.spend(textAt(options).length / 10)
+    const rules = ignoreRules(textAt(options))
+    const isPresent = (path: string): boolean => {
+      if (FLUX_EXCLUDED.test(path) && rules.length === 0 && !hasSourceIgnore(reader)) return false
+      reader.spend(rules.length)
+      const rule = rules.findLast(({ matches }) => matches(path))
+      return rule?.negated ?? !reader.isIgnored(path, '.sourceignore', '', ignoreRules)
+    }
     const own = kustomizationIn(reader, directory)
     if (own !== undefined && isPresent(own)) return kustomize(reader, own)
     const entries = new Map<string, 'kustomization' | 'manifest'>()

@@ -23,6 +23,19 @@ export interface SyncTarget {
   readonly postBuild?: unknown
   /** Follows only what points into this directory. */
   readonly within?: string
+  /** Set for an engine that the user installed. Its paths are synced, and `directory` is the first of them. */
+  readonly root?: ExistingRoot
+}
+
+/** The Kustomization, Application or GitRepo from which the user's own engine starts. */
+export interface ExistingRoot {
+  readonly namespace: string
+  readonly name: string
+  /** The name of Flux's GitRepository. */
+  readonly source: string
+  readonly paths: readonly string[]
+  /** Argo CD's `directory.recurse`. */
+  readonly recurse?: boolean | undefined
 }
 
 /** What applies an object: the cluster's apps directory, or a Kustomization, Application or GitRepo found in it. */
@@ -110,10 +123,14 @@ export interface UnresolvedInput {
 export interface ResolvedManifests {
   /** Every file that the engine reads: manifests, kustomizations, patches and generator inputs. Sorted. */
   readonly files: readonly string[]
+  /** Those that it takes for manifests. Sorted. */
+  readonly manifests: readonly string[]
   readonly objects: readonly ManifestObject[]
   readonly unresolved: readonly UnresolvedInput[]
   /** What was not followed because of the target's `within`. It is only compared. */
   readonly outside: readonly unknown[]
+  /** The target's root object, if it is among the objects that it syncs. */
+  readonly root?: ManifestObject | undefined
 }
 
 /** An object on its way through kustomize. */

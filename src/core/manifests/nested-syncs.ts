@@ -1,7 +1,7 @@
 import { valueAt } from '../json.ts'
 import type { EngineName } from '../spec/cluster-spec.ts'
 import { argoValues, fleetValues, referencedValueFile, valuesInFile } from './charts/chart-sources.ts'
-import { groupKind, listAt, textAt, textsAt } from './documents.ts'
+import { type Fields, groupKind, listAt, textAt, textsAt } from './documents.ts'
 import { fleetRelease } from './engines.ts'
 import { applicationSources, deletesItsObjects } from './kinds.ts'
 import type { Installation } from './charts/local-chart.ts'
@@ -21,7 +21,7 @@ export interface NestedSync {
   readonly overrides?: unknown
   /** The Helm release of a Fleet bundle. */
   readonly release?: string
-  /** An Argo CD source, or the content of a `fleet.yaml`. */
+  /** An Argo CD source, the content of a `fleet.yaml`, or the `ignore` of a Flux GitRepository. */
   readonly options?: unknown
   /** How a chart in the directory is installed. */
   readonly installation?: Installation
@@ -34,12 +34,14 @@ export interface NestedSync {
 export interface SyncContext {
   readonly reader: ManifestReader
   readonly repositoryUrl: string
-  /** The names of the Flux GitRepositories that fetch this repository. */
-  readonly fluxSources: ReadonlySet<string>
+  /** The Flux GitRepositories that fetch this repository: the `spec.ignore` of each, by name. */
+  readonly fluxSources: ReadonlyMap<string, string>
 }
 
+type SyncObject = Pick<ManifestObject, 'body' | 'name'>
+
 /** The directories of this repository that a Flux Kustomization, an Application or a GitRepo syncs. */
-export function nestedSyncs(object: ManifestObject, context: SyncContext): readonly NestedSync[] {
+export function nestedSyncs(object: SyncObject, context: SyncContext): readonly NestedSync[] {
   const spec = object.body['spec']
   switch (groupKind(object.body)) {
     case 'Kustomization.kustomize.toolkit.fluxcd.io':
@@ -53,12 +55,11 @@ export function nestedSyncs(object: ManifestObject, context: SyncContext): reado
   }
 }
 
-function fluxKustomization({ body }: ManifestObject, { fluxSources }: SyncContext): readonly NestedSync[] {
+function fluxKustomization({ body }: SyncObject, { fluxSources }: SyncContext): readonly NestedSync[] {
   const spec = body['spec']
   const directory = joinPath('', textAt(spec, 'path'))
-  const isOwn =
-    textAt(spec, 'sourceRef', 'kind') === 'GitRepository' && fluxSources.has(textAt(spec, 'sourceRef', 'name'))
-  if (directory === undefined || !isOwn) return []
+  const ignore = fluxSources.get(gitSourceOf(body) ?? '')
+  if (directory === undefined || ignore === undefined) return []
   const prunes = valueAt(spec, 'prune') === true
   const overrides = {
     ...Object.fromEntries(
@@ -69,11 +70,19 @@ function fluxKustomization({ body }: ManifestObject, { fluxSources }: SyncContex
     commonAnnotations: valueAt(spec, 'commonMetadata', 'annotations'),
   }
   const [cascades, postBuild] = [deletesItsObjects(body), valueAt(spec, 'postBuild')]
-  return [{ engine: 'flux', directory, prunes, cascades, namespace: 'default', overrides, postBuild }]
+  return [{ engine: 'flux', directory, prunes, cascades, namespace: 'default', overrides, options: ignore, postBuild }]
+}
+
+/** The name of the GitRepository of a Flux Kustomization. `undefined` for any other object or source. */
+export function gitSourceOf(body: Fields): string | undefined {
+  const isGit = textAt(body, 'spec', 'sourceRef', 'kind') === 'GitRepository'
+  return isGit && groupKind(body) === 'Kustomization.kustomize.toolkit.fluxcd.io'
+    ? textAt(body, 'spec', 'sourceRef', 'name')
+    : undefined
 }
 
 /** Without automated pruning the next manual sync may prune, so removals always count. */
-function application({ body, name }: ManifestObject, { reader, repositoryUrl }: SyncContext): readonly NestedSync[] {
+function application({ body, name }: SyncObject, { reader, repositoryUrl }: SyncContext): readonly NestedSync[] {
   const spec = body['spec']
   const namespace = textAt(spec, 'destination', 'namespace') || 'default'
   const cascades = deletesItsObjects(body)

@@ -6,6 +6,7 @@ import { ancestors } from './paths.ts'
 export interface Observation {
   readonly of: 'existence' | 'content' | 'directory'
   readonly path: string
+  readonly asManifest?: true
 }
 
 interface RecordedBuild {

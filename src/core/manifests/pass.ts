@@ -4,6 +4,7 @@ import { generateApplications } from './application-set.ts'
 import { ConfigData, type ConfigReference, variableSources } from './config-data.ts'
 import { groupKind, mergePatch, textAt } from './documents.ts'
 import { ENGINE_RULES } from './engines.ts'
+import { assumedRoot, type ExistingTarget, rootId } from './existing-root.ts'
 import { isClusterScoped, lossOf } from './kinds.ts'
 import { transform } from './kustomize.ts'
 import { localChart } from './charts/local-chart.ts'
@@ -16,7 +17,7 @@ import {
   unresolvedBuild,
   type UnresolvedInput,
 } from './model.ts'
-import { type NestedSync, nestedSyncs } from './nested-syncs.ts'
+import { gitSourceOf, type NestedSync, nestedSyncs, type SyncContext } from './nested-syncs.ts'
 import { ancestors, isSameRepository } from './paths.ts'
 import type { ManifestReader } from './reader.ts'
 import { chartsOf, type ReleaseContext } from './charts/releases.ts'
@@ -26,34 +27,86 @@ import { substitute, type Variables } from './variables.ts'
 interface Task {
   readonly sync: NestedSync
   readonly parent?: ManifestObject
+  /** Without a parent: the namespace of the root object. */
+  readonly namespace?: string
 }
 
 interface Pass extends ReleaseContext {
   readonly objects: Map<string, ManifestObject>
-  readonly fluxSources: Set<string>
+  readonly fluxSources: Map<string, string>
+  /** The names of all GitRepositories, whichever repository they fetch. */
+  readonly declaredSources: Set<string>
+  /** Flux Kustomizations whose GitRepository was not known when they were found. */
+  readonly sourceless: Set<ManifestObject>
   readonly unresolved: UnresolvedInput[]
+  /** See {@link rootId}. The first tasks stand for that object, so it is not followed again. */
+  readonly rootId: string | undefined
 }
 
+type Links = ReadonlyMap<string, string>
+
 /** Resolves a target with the files that the reader has so far. */
-export function resolvePass(
-  reader: ManifestReader,
-  target: SyncTarget,
-  links: ReadonlyMap<string, string>,
-): ResolvedManifests {
-  const { engine, directory, repositoryUrl, postBuild, within } = target
-  const pass: Pass = {
+export function resolvePass(reader: ManifestReader, target: SyncTarget, links: Links): ResolvedManifests {
+  const { engine, directory, postBuild, root } = target
+  if (root !== undefined) return resolveExisting(reader, { ...target, root }, links)
+  const sync = { engine, directory, prunes: true, cascades: true, namespace: 'default', postBuild }
+  const pass = newPass(reader, target)
+  return finish(pass, runAll(pass, target, [{ sync }]), links)
+}
+
+/**
+ * A root object often manages itself, as after `flux bootstrap`. Its patches, variables and options apply to the whole
+ * tree, so the pass starts again with them as soon as it is found.
+ */
+function resolveExisting(reader: ManifestReader, target: ExistingTarget, links: Links): ResolvedManifests {
+  const { name, namespace, paths } = target.root
+  const search = newPass(reader, target)
+  const assumed = paths.flatMap((path) => nestedSyncs({ name, body: assumedRoot(target, path) }, search))
+  const tasksOf = (syncs: readonly NestedSync[]): readonly Task[] => syncs.map((sync) => ({ sync, namespace }))
+  const id = rootId(target)
+  const searched = runAll(search, target, tasksOf(assumed), () => search.objects.has(id))
+  const root = search.objects.get(id)
+  if (root === undefined) return finish(search, searched, links)
+  const declared = nestedSyncs(root, search)
+  const syncs = assumed.map((sync) => {
+    // A Kustomization that changes its path syncs the old one once more, with the same settings.
+    const isOnly = target.engine === 'flux' && assumed.length === 1
+    const own = declared.find(({ directory }) => isOnly || directory === sync.directory)
+    return own === undefined ? sync : { ...own, directory: sync.directory }
+  })
+  reader.used.clear()
+  reader.manifests.clear()
+  const pass = newPass(reader, target)
+  return { ...finish(pass, runAll(pass, target, tasksOf(syncs)), links), root }
+}
+
+function newPass(reader: ManifestReader, target: SyncTarget): Pass {
+  const { root, repositoryUrl } = target
+  return {
     reader,
     repositoryUrl,
     objects: new Map(),
-    fluxSources: new Set(['flux-system']),
+    fluxSources: new Map([[root?.source ?? 'flux-system', '']]),
+    declaredSources: new Set(),
+    sourceless: new Set(),
     unresolved: [],
     config: new ConfigData(reader),
+    rootId: root && rootId({ ...target, root }),
   }
-  const queue: Task[] = [{ sync: { engine, directory, prunes: true, cascades: true, namespace: 'default', postBuild } }]
+}
+
+interface Run {
+  readonly directories: readonly string[]
+  readonly outside: readonly unknown[]
+}
+
+function runAll(pass: Pass, { within }: SyncTarget, first: readonly Task[], isDone = (): boolean => false): Run {
+  const queue = [...first]
   const outside: unknown[] = []
   // A sync waits for the others if its variables are in an object that they may apply.
   const waiting: Task[] = []
-  for (let [next, nextWaiting] = [0, 0]; ;) {
+  for (let [next, nextWaiting] = [0, 0]; !isDone(); ) {
+    if (next === queue.length && nextWaiting === waiting.length) for (const late of lateSyncs(pass)) queue.push(late)
     const isLastChance = next === queue.length
     const task = isLastChance ? waiting[nextWaiting++] : queue[next++]
     if (task === undefined) break
@@ -63,14 +116,38 @@ export function resolvePass(
       waiting.push(task)
     else for (const nested of runSync(pass, task)) queue.push(nested)
   }
-  addCharts(pass)
-  const missing = pass.unresolved.filter(({ reason }) => reason === 'missing').map(({ name }) => name)
-  const reached = reachedLinks(reader, links, [...queue.map(({ sync }) => sync.directory), ...missing])
-  const unresolved = [...pass.unresolved, ...reached]
-  return { files: [...reader.used].sort(), objects: [...pass.objects.values()], unresolved, outside }
+  return { directories: queue.map(({ sync }) => sync.directory), outside }
 }
 
-const namespaceOf = ({ parent }: Task): string => parent?.namespace ?? 'flux-system'
+/**
+ * The Kustomizations whose GitRepository was found after them. In the user's own installation, one that is not in Git
+ * at all is taken for this repository if the Kustomization's directory exists here.
+ */
+function lateSyncs(pass: Pass): readonly Task[] {
+  pass.reader.spend(pass.sourceless.size)
+  const follow = (context: (source: string) => SyncContext): readonly Task[] =>
+    [...pass.sourceless].flatMap((parent) => {
+      const [sync] = nestedSyncs(parent, context(gitSourceOf(parent.body) ?? ''))
+      const isKnown = pass.fluxSources.has(gitSourceOf(parent.body) ?? '')
+      if (sync === undefined) return []
+      if (!isKnown && (sync.directory === '' || pass.reader.below(sync.directory).length === 0)) return []
+      pass.sourceless.delete(parent)
+      return [{ sync, parent }]
+    })
+  const found = follow(() => pass)
+  if (found.length > 0 || pass.rootId === undefined) return found
+  return follow((source) => (pass.declaredSources.has(source) ? pass : { ...pass, fluxSources: new Map([[source, '']]) }))
+}
+
+function finish(pass: Pass, { directories, outside }: Run, links: Links): ResolvedManifests {
+  addCharts(pass)
+  const missing = pass.unresolved.filter(({ reason }) => reason === 'missing').map(({ name }) => name)
+  const unresolved = [...pass.unresolved, ...reachedLinks(pass.reader, links, [...directories, ...missing])]
+  const { used, manifests } = pass.reader
+  return { files: [...used].sort(), manifests: [...manifests].sort(), objects: [...pass.objects.values()], unresolved, outside }
+}
+
+const namespaceOf = ({ parent, namespace }: Task): string => parent?.namespace ?? namespace ?? 'flux-system'
 const sourcesOf = (task: Task): readonly ConfigReference[] => variableSources(task.sync.postBuild, namespaceOf(task))
 
 /** Adds the objects of one directory, and returns the directories that they sync in turn. */
@@ -94,17 +171,23 @@ function runSync(pass: Pass, task: Task): readonly Task[] {
   const added = addObjects(pass, task, build, config.variables(sync.postBuild, namespaceOf(task)))
   if (added.some(({ id, body }) => id.includes('${') && lossOf(body) !== undefined)) addUnknownVariables(pass, task)
   for (const { body, name } of added)
-    if (groupKind(body) === 'GitRepository.source.toolkit.fluxcd.io')
-      if (isSameRepository(textAt(body, 'spec', 'url'), pass.repositoryUrl)) pass.fluxSources.add(name)
+    if (groupKind(body) === 'GitRepository.source.toolkit.fluxcd.io') {
+      pass.declaredSources.add(name)
+      if (isSameRepository(textAt(body, 'spec', 'url'), pass.repositoryUrl))
+        pass.fluxSources.set(name, textAt(body, 'spec', 'ignore'))
+    }
   const generated = added
     .filter(({ id }) => id.startsWith('ApplicationSet.argoproj.io/'))
     .flatMap((set) => {
       const owner = { engine: 'argocd', directory: '', prunes: true, cascades: true, namespace: set.namespace } as const
       return addObjects(pass, { sync: owner, parent: set }, generateApplications(set, pass))
     })
-  return [...added, ...generated].flatMap((object) =>
-    nestedSyncs(object, pass).map((one) => ({ sync: one, parent: object })),
-  )
+  const parents = [...added, ...generated].filter(({ id }) => id !== pass.rootId)
+  for (const object of parents) {
+    const source = gitSourceOf(object.body)
+    if (source !== undefined && !pass.fluxSources.has(source)) pass.sourceless.add(object)
+  }
+  return parents.flatMap((object) => nestedSyncs(object, pass).map((one) => ({ sync: one, parent: object })))
 }
 
 function buildSync(reader: ManifestReader, sync: NestedSync, file: string): Build {

@@ -86,14 +86,14 @@ export function fleetIgnoreRules(text: string): readonly IgnoreRule[] {
     })
 }
 
-/** Compares the `owner/name` of two Git URLs. The host may differ between SSH and HTTPS. */
-export function isSameRepository(one: string, other: string): boolean {
-  const name = (url: string): string =>
-    url
-      .toLowerCase()
-      .replace(/(?:\.git)?\/?$/, '')
-      .split(/[/:]/)
-      .slice(-2)
-      .join('/')
-  return name(one) === name(other)
+/** The `owner/name` of a Git URL. The host may differ between SSH and HTTPS. */
+export function repositoryName(url: string): string {
+  return url
+    .toLowerCase()
+    .replace(/(?:\.git)?\/?$/, '')
+    .split(/[/:]/)
+    .slice(-2)
+    .join('/')
 }
+
+export const isSameRepository = (one: string, other: string): boolean => repositoryName(one) === repositoryName(other)

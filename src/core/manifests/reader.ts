@@ -19,6 +19,8 @@ const MAX_STEPS = 500_000
 export class ManifestReader {
   /** The files that this pass used. */
   readonly used = new Set<string>()
+  /** Those that the engine takes for manifests. */
+  readonly manifests = new Set<string>()
   /** The files that it needed and that have not been fetched yet. */
   readonly needed = new Set<string>()
   readonly #files: ReadonlyMap<string, string>
@@ -62,6 +64,7 @@ export class ManifestReader {
   #observe(observation: Observation): void {
     this.#recorder.addObservation(observation)
     if (observation.of === 'content') this.used.add(observation.path)
+    if (observation.asManifest === true) this.manifests.add(observation.path)
   }
 
   /** @throws Problem `manifests.too-complex` */
@@ -119,6 +122,7 @@ export class ManifestReader {
 
   /** The objects in a manifest file. Documents that are not Kubernetes objects are skipped. */
   manifest(file: string): Build {
+    this.#observe({ of: 'existence', path: file, asManifest: true })
     const text = this.text(file)
     const revision = this.#files.get(file) ?? ''
     if (text === undefined) return unresolvedBuild({ reason: 'unread', name: file, revision })

@@ -1,5 +1,6 @@
 import { ADDON_NAMES } from '../catalog/catalog.ts'
 import type { DataLoss, ManifestChanges, ObjectChange } from '../manifests/changes.ts'
+import type { FileProblem } from '../model/problem.ts'
 import type { EngineName } from '../spec/cluster-spec.ts'
 import { inlineCode, plainText, visible } from './escape.ts'
 import { folded } from './fit.ts'
@@ -10,6 +11,8 @@ export interface ManifestReview extends ManifestChanges {
   readonly cluster: string
   /** Absent if the review failed as a whole. */
   readonly engine?: EngineName
+  /** Files that would stop the user's own engine from syncing. */
+  readonly problems?: readonly FileProblem[]
 }
 
 /** Objects and notes in one cluster's list. Losses are not limited. */

@@ -206,6 +206,8 @@ export interface ExistingEngine {
   readonly source: string
   /** The directories that the root object syncs. `.` is the repository's root. */
   readonly paths: readonly string[]
+  /** Argo CD's `directory.recurse`. */
+  readonly recurse?: boolean
   /** The Secret that Flux's root Kustomization decrypts with. */
   readonly decryptionSecret?: string
 }

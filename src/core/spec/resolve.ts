@@ -131,6 +131,7 @@ export function resolveImported(
               name: existing.name,
               source: existing.source ?? existing.name,
               paths: existing.paths,
+              ...(existing.recurse === true && { recurse: true }),
               ...(existing.decryptionSecret !== undefined && { decryptionSecret: existing.decryptionSecret }),
             },
           },

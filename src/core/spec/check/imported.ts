@@ -62,6 +62,7 @@ export const existingEngine: Check<CommonDraft> = (draft) => {
     ...(gitops.existing.engine === 'flux' ? [] : FLUX_FIELDS).flatMap((field) =>
       unused(['gitops', 'existing', field], 'without Flux'),
     ),
+    ...(gitops.existing.engine === 'argocd' ? [] : unused(['gitops', 'existing', 'recurse'], 'without Argo CD')),
   ]
 }
 

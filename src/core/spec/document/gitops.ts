@@ -24,6 +24,7 @@ const existing = z
       .max(50)
       .describe("The directories that the root object syncs. `.` is the repository's root."),
     source: objectName.optional().describe('Flux only: the name of its GitRepository. Defaults to `name`.'),
+    recurse: z.boolean().optional().describe('Argo CD only: `directory.recurse` of the root Application.'),
     decryptionSecret: secretName.optional().describe('Flux only: the Secret that the root object decrypts with.'),
   })
   .describe(
