@@ -34,7 +34,8 @@ export async function compareExisting(
   if (current === undefined) return NO_CHANGES
   const successor = now === undefined ? current : afterMove(change.after, current, now)
   const first = await compareTrees(change, current, successor)
-  const described = now === undefined || canonical(now) === canonical(successor) ? first : await compareTrees(change, now, now)
+  const described =
+    now === undefined || canonical(now) === canonical(successor) ? first : await compareTrees(change, now, now)
   const { engine, root } = now ?? current
   const notes = root.paths
     .filter((path) => !hasFiles(change.after, path))
@@ -51,8 +52,10 @@ function hasFiles({ files }: RepositoryFiles, path: string): boolean {
   return [...files.keys()].some((file) => file.startsWith(prefix))
 }
 
-const withPaths = (target: ExistingTarget, paths: readonly string[]): ExistingTarget =>
-  ({ ...target, ...existingTarget(target.engine, { ...target.root, paths }, target.repositoryUrl) })
+const withPaths = (target: ExistingTarget, paths: readonly string[]): ExistingTarget => ({
+  ...target,
+  ...existingTarget(target.engine, { ...target.root, paths }, target.repositoryUrl),
+})
 
 /** Flux and Argo CD stop at a directory that is gone, and prune nothing until the user points them at the new one. */
 function afterMove(after: RepositoryFiles, old: ExistingTarget, now: ExistingTarget): ExistingTarget {
@@ -80,7 +83,11 @@ async function compareTrees(
 }
 
 /** Another repository or branch cannot be read here. */
-function sourceLosses(before: ResolvedManifests, after: ResolvedManifests, target: ExistingTarget): readonly DataLoss[] {
+function sourceLosses(
+  before: ResolvedManifests,
+  after: ResolvedManifests,
+  target: ExistingTarget,
+): readonly DataLoss[] {
   const sources = new Map(before.objects.map((object) => [object.id, rootSource(object, target)]))
   return after.objects.flatMap((object) => {
     const [was, is] = [sources.get(object.id), rootSource(object, target)]

@@ -19,7 +19,14 @@ import type { EngineName, Repository } from '../core/spec/cluster-spec.ts'
 import { type BundleChange, compareBundles } from './review-bundle.ts'
 import { compareComponents } from './review-components.ts'
 import { compareExisting, type ExistingChanges } from './review-existing.ts'
-import { appsUnitFiles, type ClusterSync, clustersWithEngine, existingTargetOf, specFiles, syncOf } from './review-target.ts'
+import {
+  appsUnitFiles,
+  type ClusterSync,
+  clustersWithEngine,
+  existingTargetOf,
+  specFiles,
+  syncOf,
+} from './review-target.ts'
 
 /** A repository before and after a change. */
 export interface RepositoryChange {
@@ -48,7 +55,10 @@ export async function reviewManifests(
   const clusters = [...new Set([...running, ...clustersWithEngine(after)])].sort()
   const isAffected = (cluster: string): boolean => userFiles.size > 0 || isTouched(cluster)
   const texts = {
-    before: await readExisting(before, [...running.flatMap(specFiles), ...running.filter(isAffected).flatMap(appsUnitFiles)]),
+    before: await readExisting(before, [
+      ...running.flatMap(specFiles),
+      ...running.filter(isAffected).flatMap(appsUnitFiles),
+    ]),
     after: await readExisting(after, clusters.filter(isTouched).flatMap(specFiles)),
   }
   const context = { ...change, changed, userFiles, parser: new ReviewParser(cache) }

@@ -52,7 +52,8 @@ export function syncOf(
     path: textAt(gitops, 'apps'),
     postBuild: named === 'flux' ? valueAt(gitops, 'postBuild') : undefined,
   }
-  if (engine === 'none' || (committedUnit(cluster, texts) === undefined && valueAt(gitops, 'existing') !== undefined)) return undefined
+  if (engine === 'none' || (committedUnit(cluster, texts) === undefined && valueAt(gitops, 'existing') !== undefined))
+    return undefined
   const directory = joinPath('', path || `clusters/${cluster}/apps`) ?? ''
   const repositoryUrl = (spec?.gitops.repository ?? repository).sshUrl
   return { cluster, file, spec, target: { engine, directory, repositoryUrl, postBuild } }

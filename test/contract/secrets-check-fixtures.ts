@@ -174,6 +174,13 @@ export const CORRECT: Readonly<Record<string, Fixture>> = {
       [`${APPS}/db.yaml`]: ENCRYPTED,
     },
   },
+  "a ConfigMap's input with a key named data, under a rule for the whole directory": {
+    base: WHOLE_DIRECTORY,
+    change: {
+      [`${APPS}/kustomization.yaml`]: 'configMapGenerator: [{ name: bot, files: [settings.yaml] }]\n',
+      [`${APPS}/settings.yaml`]: 'weather: { data: { city: Exampleton } }\n',
+    },
+  },
   'encrypted files with another suffix': {
     base: { ...CATCH_ALL, ...generator('envs: [a.env.encrypted], files: [b.yaml.encrypted, c.enc]') },
     change: {

@@ -54,7 +54,10 @@ export const bootstrapped = (apps = ''): Files => ({
 })
 
 /** The file of an imported cluster `home` with the user's own engine. */
-export const importedSpec = (engine = 'flux', fields = 'paths: [clusters/home]'): string => `apiVersion: slipway.dev/v1alpha1
+export const importedSpec = (
+  engine = 'flux',
+  fields = 'paths: [clusters/home]',
+): string => `apiVersion: slipway.dev/v1alpha1
 kind: Cluster
 metadata: { name: home }
 spec:

@@ -18,14 +18,19 @@ const MAX_FINDINGS = 1_000
 const MAX_ENCRYPTED = 4_000
 const PROGRESS_RETENTION_MS = 24 * 3_600_000
 
+/** The clusters that must decrypt a file, by path, each with the recipients of which the file needs one. */
+export type FileOwners = ReadonlyMap<
+  string,
+  readonly { readonly cluster: string; readonly recipients: readonly string[] }[]
+>
+
 export interface AuditRequest {
   readonly commit: string
   /** Tip of the default branch. With `commit`, it determines `context`. */
   readonly base: string
   readonly context: CheckContext
   readonly paths: readonly string[]
-  /** The cluster that owns a file, by path, and the recipients of which the file needs one. */
-  readonly owners: ReadonlyMap<string, { readonly cluster: string; readonly recipients: readonly string[] }>
+  readonly owners: FileOwners
 }
 
 type Findings = Omit<AuditDocument, 'remaining' | 'bytes'>
@@ -90,8 +95,7 @@ function findingsOf(
     return { unread: /\.(?:ya?ml|json)$/.test(file) ? 1 : 0 }
   if (content.kind !== 'text' && content.kind !== 'binary')
     return context.isIgnored(file) ? { exempt: [file] } : { problems: [atLine(file, 1, content.problem.toJSON())] }
-  const owner = owners.get(file)
-  const required = owner === undefined ? [] : [{ recipients: owner.recipients, who: `the cluster ${owner.cluster}` }]
+  const required = owners.get(file)?.map(({ cluster, recipients }) => ({ recipients, who: `the cluster ${cluster}` }))
   const result = checkFile(file, content.kind === 'text' ? content.text : BINARY, context, { required, effort })
   return {
     problems: result.problems,

@@ -26,10 +26,9 @@ import { brief, type ConfigFile, findRule, nearestConfig } from '../../secrets/s
 import type { PullRequest, RepoInfo } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
 import { requestTerm } from '../forge-terms.ts'
-import { type FactsDocument, keys } from '../state/documents.ts'
 import { permanentProblem } from '../permanent-problem.ts'
-import { identityRotationOf } from '../rotation/age-key.ts'
 import { auditFiles } from './audit-files.ts'
+import { fileOwners } from './file-owners.ts'
 import { mergeResult } from './review-objects.ts'
 
 const CONFIG = '.sops.yaml'
@@ -39,7 +38,6 @@ const MAX_FILES = 2_000
 const MAX_SPECS = 100
 /** Displayed length of a key that is not an age key: enough for a fingerprint or a cloud KMS key name. */
 const MAX_KEY_CHARACTERS = 120
-const CLUSTER = /^clusters\/([^/]+)\//
 
 /**
  * Audits the files that a pull request changes against the rules for secrets. It reads only text, so forks are treated
@@ -103,13 +101,8 @@ async function reviewChange(
     ...new Set([...secret, ...others.slice(0, MAX_FILES), ...filesToCheck(unchanged, after.files, context)]),
   ]
   const marked = paths.filter((path) => isMarkedSecret(path, context))
-  const required = pull.fork ? new Map<string, readonly string[]>() : await clusterRecipients(app, info, marked)
-  const owners = marked.flatMap((file) => {
-    const cluster = CLUSTER.exec(file)?.[1] ?? ''
-    const recipients = required.get(cluster)
-    return recipients === undefined ? [] : [[file, { cluster, recipients }] as const]
-  })
-  const found = await auditFiles(app, info, { commit: pull.head, base, context, paths, owners: new Map(owners) })
+  const owners = pull.fork ? new Map() : await fileOwners(app, info, marked, { clusters, repository: after, context })
+  const found = await auditFiles(app, info, { commit: pull.head, base, context, paths, owners })
   const delivered = await checkDelivery(found.encrypted ?? [], clusters, after, context, app.manifestCache)
   return {
     problems: [
@@ -135,7 +128,8 @@ function isNewlyListed(path: string, changed: ReadonlySet<string>, context: Chec
 const isRelevant = (file: string, paths: readonly string[]): boolean =>
   paths.some((path) => ancestors(path).includes(directoryOf(file)))
 
-const delivery = ({ gitops }: ClusterSpec): string => canonical([gitops.engine, gitops.apps, gitops.secrets])
+const delivery = ({ gitops }: ClusterSpec): string =>
+  canonical([gitops.engine, gitops.apps, gitops.secrets, gitops.existing])
 
 function ruleText(configs: readonly ConfigFile[], path: string): string {
   const config = nearestConfig(configs, path)
@@ -170,30 +164,6 @@ function tooManySecrets(info: RepoInfo, files: readonly string[]): SecretsReview
     retry: 'never',
   })
   return { ...EMPTY_SECRETS_REVIEW, problems: [problem] }
-}
-
-/**
- * The age recipient of each cluster that owns one of these files, as reported by its runner. During a rotation there
- * are two, because the cluster can decrypt with either key.
- */
-async function clusterRecipients(
-  app: App,
-  info: RepoInfo,
-  files: readonly string[],
-): Promise<ReadonlyMap<string, readonly string[]>> {
-  const names = [...new Set(files.flatMap((file) => CLUSTER.exec(file)?.[1] ?? []))]
-  const found = new Map<string, readonly string[]>()
-  for (const name of names) {
-    const document = await app.store.get<FactsDocument>(keys.facts(info, name))
-    const recipient = document?.value.facts.gitops?.recipient
-    const rotation = (await identityRotationOf(app, info, name))?.rotation
-    if (rotation !== undefined && 'old' in rotation) found.set(name, [rotation.old, rotation.fresh])
-    // The facts predate the end of the rotation.
-    else if (rotation?.state === 'done' && document !== undefined && rotation.at >= document.value.receivedAt)
-      found.set(name, [rotation.fresh])
-    else if (recipient !== undefined) found.set(name, [recipient])
-  }
-  return found
 }
 
 function recipientChanges(

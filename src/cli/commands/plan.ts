@@ -83,11 +83,12 @@ export const plan: CommandSpec<{
     }
     const misread = manifests.flatMap(({ problems = [] }) => problems)
     if (misread.length > 0) print(terminalProblems(misread))
-    const status = misread.length > 0 || planned.some(({ plan: found }) => found === undefined)
-      ? 1
-      : planned.some(({ plan: found }) => (found?.steps.length ?? 0) > 0)
-        ? 2
-        : 0
+    const status =
+      misread.length > 0 || planned.some(({ plan: found }) => found === undefined)
+        ? 1
+        : planned.some(({ plan: found }) => (found?.steps.length ?? 0) > 0)
+          ? 2
+          : 0
     if (status === 2) {
       const changed = planned.filter(({ plan: found }) => (found?.steps.length ?? 0) > 0)
       const allowed = changed.find(({ denied }) => denied.length === 0)

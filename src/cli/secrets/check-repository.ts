@@ -62,7 +62,7 @@ export async function checkRepository(
   return { checked, opened, problems: [...problems, ...delivery.problems], warnings, exempt }
 }
 
-function asText(files: RepositoryFiles): TextFiles {
+export function asText(files: RepositoryFiles): TextFiles {
   return {
     files: new Map(files.all.map((path) => [path, ''])),
     async read(paths) {

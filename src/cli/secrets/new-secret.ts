@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
-import { basename, dirname, join, relative } from 'node:path'
+import { basename, dirname, join, posix, relative } from 'node:path'
 import { isMap, isSeq, parseDocument } from 'yaml'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { CredentialKey } from '../../core/model/component.ts'
@@ -28,11 +28,13 @@ import { shellQuote } from '../call.ts'
 import type { Call } from '../call.ts'
 import { commaList, encryptionSettings } from './recipients.ts'
 import { Keys, optionError } from './process-files.ts'
+import { checkPlacement, directoryInRepository } from './placement.ts'
 import { workingDirectory } from './working-directory.ts'
 import { writeFileAtomic } from './file-io.ts'
 
 export interface NewFlags {
   readonly namespace?: string
+  readonly directory?: string
   readonly ask?: string
   readonly generate?: string
   readonly sopsConfig?: string
@@ -43,7 +45,7 @@ const GENERATED_BYTES = 32
 
 /** Creates the Secrets that a cluster's components are missing, or the one Secret that the user names. */
 export async function newSecret(call: Call<NewFlags>): Promise<number> {
-  const { args, globals, terminal, invocation, print, json } = call
+  const { args, options, globals, terminal, invocation, print, json } = call
   const workspace = await openWorkspace(globals, terminal)
   const [cluster] = await readClusters(workspace, args.slice(0, 1))
   const { spec, problems } = cluster ?? { problems: [] }
@@ -51,43 +53,56 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
     const [first] = problems
     throw new Problem(first ?? { code: 'spec.absent', what: 'the cluster spec cannot be read', retry: 'never' })
   }
-  if (!spec.gitops.secrets.sops) throw new Problem(decryptionDisabledMessage(spec))
   const root = workspace.copy.root
-  const requested = requestedCredentials(spec, call, (path) => existsSync(join(root, path)))
+  const chosen =
+    options.directory === undefined ? undefined : directoryInRepository(root, workingDirectory(call), options.directory)
+  const { existing } = spec.gitops
+  const target = withDestination(spec, chosen, args[1])
+  const requested = requestedCredentials(target, call, (path) => existsSync(join(root, path)))
   // The user's own Secret may need a namespace that only their manifests create.
-  const fileOf = args[1] === undefined || isComponentSecret(spec, requested) ? encryptedSecretFile : userSecretFile
-  const directory = dirname(fileOf(spec, { namespace: 'default', secret: 'any' }))
+  const isComponent = args[1] === undefined || (existing === undefined && isComponentSecret(spec, requested))
+  const fileOf = (credential: Pick<PlacedCredential, 'namespace' | 'secret'>): string =>
+    posix.normalize((isComponent && chosen === undefined ? encryptedSecretFile : userSecretFile)(target, credential))
+  const directory = dirname(fileOf({ namespace: 'default', secret: 'any' }))
+  const secrets = new Map(requested.map((credential) => [fileOf(credential), credential]))
+  const list = KUSTOMIZATION_FILES.map((name) => posix.join(directory, name)).find((path) =>
+    existsSync(join(root, path)),
+  )
+  const listed =
+    list === undefined
+      ? undefined
+      : withResources(
+          join(root, list),
+          [...secrets.keys()].map((file) => basename(file)),
+        )
+  const notes = await checkPlacement(root, spec, {
+    secrets,
+    edits: new Map(list === undefined || listed === undefined ? [] : [[list, new TextDecoder().decode(listed)]]),
+    isDirectoryChosen: chosen !== undefined,
+    isNamespaceChosen: isComponent || options.namespace !== undefined,
+  })
   const given = terminal.interactive ? undefined : await pipedValues(requested, terminal)
   const keys = new Keys(call)
   // Encrypt all files before writing any, so that a failure writes nothing.
   const encrypted = new Map<string, Uint8Array>()
   const recipients = new Set<string>()
-  for (const credential of requested) {
-    const file = fileOf(spec, credential)
+  for (const [file, credential] of secrets) {
     const values: Record<string, string> = {}
     for (const key of credential.keys) values[key.name] = await valueOf(key, credential, given, terminal)
     const settings = encryptionSettings({}, terminal.environment, { name: join(root, file), shown: file }, keys)
     for (const recipient of settings.keyGroups.flat()) recipients.add(recipient)
-    const plaintext = manifest([secretManifest(spec, credential, values)])
+    const plaintext = manifest([secretManifest(target, credential, values)])
     const content = await encryptFile(plaintext, {
       file,
       format: 'yaml',
       now: new Date(),
       mustHide: true,
       ...settings,
-      selection: settings.selection ?? secretSelection(spec),
+      selection: settings.selection ?? secretSelection(target),
     })
-    assertApplicable(file, content, spec)
+    assertApplicable(file, content, target)
     encrypted.set(file, content)
   }
-  const list = KUSTOMIZATION_FILES.map((name) => `${directory}/${name}`).find((path) => existsSync(join(root, path)))
-  const listed =
-    list !== undefined
-      ? withResources(
-          join(root, list),
-          [...encrypted.keys()].map((file) => basename(file)),
-        )
-      : undefined
   for (const [file, content] of encrypted) {
     mkdirSync(dirname(join(root, file)), { recursive: true })
     writeFileAtomic(join(root, file), content)
@@ -97,11 +112,17 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
     writeFileAtomic(join(root, list), listed)
     print(`~ ${list}\n`)
   }
+  for (const note of notes) print(`· ${note}\n`)
+  if (existing !== undefined && existing.engine !== 'flux')
+    print(
+      `· This is a SopsSecret. It needs sops-secrets-operator in ${spec.name}, which Slipway does not install there.\n`,
+    )
   if (encrypted.size === 0)
     print(
       `No component of ${spec.name} is missing a credential. To create your own Secret, pass a name and --ask KEY.\n`,
     )
-  else if (await hasOnlyPersonalKeys(recipients, spec, keys)) {
+  // The key of the user's own engine is often also their personal one.
+  else if (existing === undefined && (await hasOnlyPersonalKeys(recipients, spec, keys))) {
     const apps = shellQuote(relative(workingDirectory(call), join(root, directory)) || '.')
     print(
       `\n! ${spec.name} cannot decrypt this yet: .sops.yaml lists only personal and backup keys. The cluster's recipient is printed at the end of its run, so build a new cluster without this Secret first.\n` +
@@ -110,6 +131,30 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
   } else print('\nNext: commit them, open a pull request and merge it\n')
   json({ files: [...encrypted.keys()] })
   return 0
+}
+
+/** The spec as it applies to new Secrets: with the chosen directory, and with the user's own engine in place of none. */
+function withDestination(spec: ClusterSpec, directory: string | undefined, name: string | undefined): ClusterSpec {
+  const { gitops } = spec
+  const { existing } = gitops
+  if (existing === undefined && !gitops.secrets.sops) throw new Problem(decryptionDisabledMessage(spec))
+  if (name === undefined && (existing !== undefined || directory !== undefined))
+    throw optionError(
+      existing === undefined
+        ? '--directory requires a Secret name'
+        : `${spec.name} runs your own GitOps engine, so it has no components that need credentials`,
+      'To create your own Secret, pass its name, --ask KEY and --directory.',
+    )
+  if (directory === undefined) {
+    if (existing === undefined) return spec
+    throw optionError(
+      `${spec.name} has your own layout, so Slipway cannot tell where the Secret belongs`,
+      'Pass --directory with the directory of the app that uses it.',
+    )
+  }
+  // Any of the user's Kustomizations may substitute variables.
+  const own = existing && { engine: existing.engine, postBuild: gitops.postBuild ?? {} }
+  return { ...spec, gitops: { ...gitops, ...own, apps: directory || '.' } }
 }
 
 /** A creation rule that was written for another engine can encrypt too much of the manifest, or too little. */

@@ -48,7 +48,9 @@ const FLUX_EXCLUDED =
  * @see fluxcd/source-controller, `SourceIgnoreFilter`
  */
 function hasSourceIgnore(reader: ManifestReader): boolean {
-  return reader.below('').some((path) => baseName(path) === '.sourceignore' && /^(?!#).*\S/m.test(reader.text(path) ?? ''))
+  return reader
+    .below('')
+    .some((path) => baseName(path) === '.sourceignore' && /^(?!#).*\S/m.test(reader.text(path) ?? ''))
 }
 
 /**

@@ -105,7 +105,7 @@ function runAll(pass: Pass, { within }: SyncTarget, first: readonly Task[], isDo
   const outside: unknown[] = []
   // A sync waits for the others if its variables are in an object that they may apply.
   const waiting: Task[] = []
-  for (let [next, nextWaiting] = [0, 0]; !isDone(); ) {
+  for (let [next, nextWaiting] = [0, 0]; !isDone();) {
     if (next === queue.length && nextWaiting === waiting.length) for (const late of lateSyncs(pass)) queue.push(late)
     const isLastChance = next === queue.length
     const task = isLastChance ? waiting[nextWaiting++] : queue[next++]
@@ -136,7 +136,9 @@ function lateSyncs(pass: Pass): readonly Task[] {
     })
   const found = follow(() => pass)
   if (found.length > 0 || pass.rootId === undefined) return found
-  return follow((source) => (pass.declaredSources.has(source) ? pass : { ...pass, fluxSources: new Map([[source, '']]) }))
+  return follow((source) =>
+    pass.declaredSources.has(source) ? pass : { ...pass, fluxSources: new Map([[source, '']]) },
+  )
 }
 
 function finish(pass: Pass, { directories, outside }: Run, links: Links): ResolvedManifests {
@@ -144,7 +146,13 @@ function finish(pass: Pass, { directories, outside }: Run, links: Links): Resolv
   const missing = pass.unresolved.filter(({ reason }) => reason === 'missing').map(({ name }) => name)
   const unresolved = [...pass.unresolved, ...reachedLinks(pass.reader, links, [...directories, ...missing])]
   const { used, manifests } = pass.reader
-  return { files: [...used].sort(), manifests: [...manifests].sort(), objects: [...pass.objects.values()], unresolved, outside }
+  return {
+    files: [...used].sort(),
+    manifests: [...manifests].sort(),
+    objects: [...pass.objects.values()],
+    unresolved,
+    outside,
+  }
 }
 
 const namespaceOf = ({ parent, namespace }: Task): string => parent?.namespace ?? namespace ?? 'flux-system'

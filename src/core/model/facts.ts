@@ -350,6 +350,8 @@ export interface GitopsFacts {
   readonly deployKey?: { readonly fingerprint: string; readonly registered: boolean }
   /** Public age recipient of the cluster. */
   readonly recipient?: string
+  /** Of the user's own Flux: every age key in its decryption Secret. Absent if that also holds other kinds of keys. */
+  readonly recipients?: readonly string[]
   readonly status?: EngineStatus
 }
 

@@ -1,15 +1,15 @@
 import { decryptionDisabledMessage, undecryptableProblem } from '../../core/encrypted-secret.ts'
 import { valueAt } from '../../core/json.ts'
-import { secretsDirectory } from '../../core/layout.ts'
+import { clusterFile } from '../../core/layout.ts'
 import { type ManifestCache, ReviewParser } from '../../core/manifests/cache.ts'
 import { parseManifest, textAt } from '../../core/manifests/documents.ts'
-import type { ManifestObject, RepositoryFiles, ResolvedManifests } from '../../core/manifests/model.ts'
+import type { RepositoryFiles, ResolvedManifests } from '../../core/manifests/model.ts'
 import { resolveManifests } from '../../core/manifests/resolve.ts'
 import { type FileProblem, Problem } from '../../core/model/problem.ts'
 import { SOPS_OPERATOR_KIND } from '../../core/sops-operator.ts'
 import type { ClusterSpec, EngineName } from '../../core/spec/cluster-spec.ts'
-import { atLine, type CheckContext, isNamedEncrypted } from './context.ts'
-import { isFleetFile } from './references.ts'
+import { atLine, type CheckContext } from './context.ts'
+import { type Route, routesIn, syncTargets, withStubs } from './routes.ts'
 
 /** What an engine sees in an encrypted file before it decrypts anything. */
 export interface EncryptedFile {
@@ -54,45 +54,26 @@ export async function checkDelivery(
 ): Promise<DeliveryResult> {
   const verdicts: Verdict[] = []
   const parser = new ReviewParser(cache)
-  const files = withStubs(repository, encrypted)
-  const syncs = clusters.flatMap((spec) =>
-    [spec.gitops.apps, ...(spec.gitops.secrets.separate === true ? [secretsDirectory(spec)] : [])].map((directory) => ({
-      spec,
-      directory,
-    })),
+  const files = withStubs(
+    repository,
+    encrypted.map(({ file }) => file),
   )
-  for (const { spec, directory } of encrypted.length === 0 ? [] : syncs) {
-    const { engine, repository: source } = spec.gitops
-    if (engine === 'none') continue
+  const syncs = clusters.flatMap((spec) => syncTargets(spec).map((target) => ({ spec, target })))
+  for (const { spec, target } of encrypted.length === 0 ? [] : syncs) {
     let resolved: ResolvedManifests
     try {
-      resolved = await resolveManifests(files, { engine, directory, repositoryUrl: source.sshUrl }, parser)
+      resolved = await resolveManifests(files, target, parser)
     } catch (error) {
       if (!(error instanceof Problem) || error.code !== 'manifests.too-complex') throw error
-      verdicts.push({ warning: atLine(directory, 1, error.toJSON()) })
+      verdicts.push({ warning: atLine(target.directory || '.', 1, error.toJSON()) })
       continue
     }
-    const byFile = new Map(resolved.objects.map((object) => [object.file, object]))
-    const byId = new Map(resolved.objects.map((object) => [object.id, object]))
-    const read = new Set(resolved.files)
+    const routeOf = routesIn(resolved, target, context)
     for (const one of encrypted) {
-      const references = context.references.get(one.file) ?? []
-      const input = references.find(({ from }) =>
-        isFleetFile(from) ? engine === 'fleet' && from.startsWith(`${directory}/`) : read.has(from),
-      )
-      const object = byFile.get(one.file) ?? (input && byFile.get(input.from))
-      const isInput = input !== undefined && input.role !== 'manifest'
-      if (object === undefined && !isInput) {
-        const warning = undecryptableProblem(spec, one.file)
-        verdicts.push(warning && { warning })
-      } else
-        verdicts.push(
-          verdictOf(spec, isInput ? { ...one, holds: 'data' } : one, {
-            engine: object?.owner.engine ?? engine,
-            sync: byId.get(object?.owner.id ?? ''),
-            isDecryptedByFlux: input?.role !== 'config' && input?.role !== 'values',
-          }),
-        )
+      const route = routeOf(one.file)
+      const warning = undecryptableProblem(spec, one.file)
+      if (route === undefined) verdicts.push(warning && { warning })
+      else verdicts.push(verdictOf(spec, route.isInput ? { ...one, holds: 'data' } : one, route))
     }
   }
   return {
@@ -101,30 +82,7 @@ export async function checkDelivery(
   }
 }
 
-/** Encrypted files refer to no others, so they are not read again. A stub shows which sync applies each. */
-function withStubs(repository: RepositoryFiles, encrypted: readonly EncryptedFile[]): RepositoryFiles {
-  const known = new Set(encrypted.map(({ file }) => file))
-  const isStub = (path: string): boolean => known.has(path) || isNamedEncrypted(path)
-  const stub = (name: string): string => JSON.stringify({ apiVersion: 'v1', kind: 'Secret', metadata: { name } })
-  return {
-    files: repository.files,
-    read: async (paths) =>
-      new Map([
-        ...(await repository.read(paths.filter((path) => !isStub(path)))),
-        ...paths.filter(isStub).map((path) => [path, known.has(path) ? stub(path) : ''] as const),
-      ]),
-  }
-}
-
 const ENGINE_TITLES: Readonly<Record<EngineName, string>> = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' }
-
-interface Route {
-  readonly engine: EngineName
-  /** The user's Kustomization or Application that applies the file, if it is not the cluster's own. */
-  readonly sync: ManifestObject | undefined
-  /** Flux decrypts resources, patches and the inputs of a secretGenerator, but no other files. */
-  readonly isDecryptedByFlux: boolean
-}
 
 function verdictOf(
   spec: ClusterSpec,
@@ -136,6 +94,14 @@ function verdictOf(
   const finding = (what: string, remedy: string): FileProblem =>
     atLine(file, 1, { code: 'secrets.not-decrypted', what, remedy, retry: 'never' })
   const disabled = { warning: atLine(file, 1, decryptionDisabledMessage(spec)) }
+  const { existing } = gitops
+  // The user's own installation may have an operator or a plugin that Slipway does not know of.
+  if (existing !== undefined && holds === 'sops-secret') return undefined
+  if (existing !== undefined && engine !== 'flux') {
+    const what = `${title} does not decrypt SOPS files by itself, so it would apply the ciphertext to cluster ${name}`
+    const remedy = 'Unless a plugin decrypts the file, use a SopsSecret with sops-secrets-operator, or KSOPS.'
+    return { warning: finding(what, remedy) }
+  }
   if (engine !== 'flux' && holds !== 'sops-secret') {
     const enable = gitops.secrets.sops ? '' : ' Set gitops.secrets.sops to true first.'
     const what = `${title} does not decrypt SOPS files, so it would apply the ciphertext to cluster ${name}`
@@ -163,6 +129,13 @@ function verdictOf(
         what,
         `Replace it with an encrypted Secret, which slipway secrets new ${name} NAME --ask KEY creates.`,
       ),
+    }
+  }
+  if (sync === undefined && existing !== undefined) {
+    if (existing.decryptionSecret !== undefined) return undefined
+    const what = `the Kustomization ${existing.name} applies the file to cluster ${name}, and is not known to decrypt`
+    return {
+      warning: finding(what, `Set its spec.decryption, and gitops.existing.decryptionSecret in ${clusterFile(name)}.`),
     }
   }
   if (sync === undefined) return gitops.secrets.sops ? undefined : disabled

@@ -10,11 +10,18 @@ import { isTemplate } from '../sops/unparsed-secret.ts'
 import { places } from '../sops/walk.ts'
 import { isNamedEncrypted } from './context.ts'
 
+const isUnderData = ({ path }: SecretValue): boolean => path.some((key) => key === 'data' || key === 'stringData')
+
 /**
  * True if a plaintext file at a secret path holds something that encryption is meant to hide. A creation rule often
  * covers a whole directory of ordinary manifests. Secrets among those are found by their kind, not here.
  */
-export function needsEncryption(text: string, options: AuditOptions, rule: CreationRule | undefined): boolean {
+export function needsEncryption(
+  text: string,
+  options: AuditOptions,
+  rule: CreationRule | undefined,
+  isConfigInput: boolean,
+): boolean {
   const { file, format, effort } = options
   const isNamed = isNamedEncrypted(file) || /\.enc(?:rypted)?(?:\.\w+)?$/.test(file)
   const selectsKeys = rule?.selection?.rule.startsWith('encrypted_') === true
@@ -35,6 +42,11 @@ export function needsEncryption(text: string, options: AuditOptions, rule: Creat
     const kind = node?.kind === 'str' ? node.value : undefined
     const isSecret = kind === 'Secret' || kind === 'SopsSecret'
     if (kind === undefined || (isNamed && !isSecret)) {
+      // An app's own settings may have a key named `data` too, and are read by a configMapGenerator that cannot decrypt them.
+      if (isConfigInput && coversDirectory && selectsKeys)
+        return exposedValues(selected(document, rule?.selection ?? DEFAULT_SELECTION)).some(
+          (value) => !isUnderData(value),
+        )
       const values = selected(document, rule?.selection ?? DEFAULT_SELECTION)
       const all = values.length === 0 && !coversDirectory ? selected(document, DEFAULT_SELECTION) : values
       return exposedValues(all).length > 0
@@ -42,8 +54,7 @@ export function needsEncryption(text: string, options: AuditOptions, rule: Creat
     if (isSecret) return isNamed && exposedValues(selected(document, KUBERNETES_SELECTION)).length > 0
     if (rule?.selection === undefined || !selectsKeys) return false
     // ConfigMaps, ExternalSecrets and CRDs also have `data`, which the usual rule selects by accident.
-    const isAccident = ({ path }: SecretValue): boolean =>
-      (coversDirectory || kind !== 'ConfigMap') && path.some((key) => key === 'data' || key === 'stringData')
+    const isAccident = (value: SecretValue): boolean => (coversDirectory || kind !== 'ConfigMap') && isUnderData(value)
     return (
       kind !== 'CustomResourceDefinition' &&
       selected(document, rule.selection).some((value) => !isAccident(value) && isExposed(value))

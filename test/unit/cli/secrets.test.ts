@@ -18,6 +18,7 @@ import { createEditDirectory, removeAbandoned } from '../../../src/cli/secrets/e
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { inspectFile } from '../../../src/secrets/sops/index.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
+import { bootstrapped, importedSpec } from '../../support/manifests.ts'
 import { type ConsoleOptions, slipway, temporaryRepository, type Ran } from './console.ts'
 
 /** A secret value that must appear only where it was requested. */
@@ -913,6 +914,32 @@ describe('slipway secrets new', () => {
     ada.write('.sops.yaml', `creation_rules:\n  - age: ${(await newAgeKey()).recipient}\n    ${selection}\n`)
     expect((await ada.run(NEW, { answers: [CANARY] })).err).toContain(code)
     expect(existsSync(join(ada.folder, FILE))).toBe(false)
+  })
+
+  test('refuses a namespace that the kustomization would override, and names one that it supplies', async () => {
+    using ada = await cluster()
+    ada.write('clusters/home/apps/kustomization.yaml', 'namespace: web\nresources: []\n')
+    expect((await ada.run(NEW)).err).toContain('secrets.placement')
+    expect(existsSync(join(ada.folder, FILE))).toBe(false)
+    expect((await ada.run(['new', 'home', 'db', '--generate', 'token'])).out).toContain('gets the namespace web')
+  })
+
+  test("needs a directory that the user's own engine reads", async () => {
+    using ada = await person()
+    const files = { ...bootstrapped('decryption: { provider: sops }'), 'clusters/home/cluster.yaml': importedSpec() }
+    for (const [path, text] of Object.entries(files)) ada.write(path, text)
+    expect((await ada.run(NEW)).err).toContain('Pass --directory')
+    expect((await ada.run(['new', 'home'])).err).toContain('no components')
+    expect((await ada.run([...NEW, '--directory', 'docs'])).err).toContain('secrets.placement')
+    const created = await ada.run([...NEW, '--directory', './apps/photos/'], { answers: [CANARY] })
+    expect(created.out).toMatch(/\+ apps\/photos\/shop-db.sops.yaml\n\nNext: commit/)
+    expect(ada.file('apps/photos/shop-db.sops.yaml')).toContain('kind: Secret')
+    expect(await ada.run(['check'])).toMatchObject({ status: 0, err: '' })
+    ada.write('clusters/home/cluster.yaml', importedSpec('argocd', 'paths: [apps/photos]'))
+    expect(await ada.run(['check'])).toMatchObject({
+      status: 0,
+      err: expect.stringContaining('Unless a plugin') as string,
+    })
   })
 
   test('lists the file in a kustomization.yml', async () => {

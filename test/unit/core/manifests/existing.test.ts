@@ -54,7 +54,10 @@ describe('the layout of flux bootstrap', () => {
   })
 
   test('removing a nested Kustomization, or the root, deletes what it applied', async () => {
-    expect((await review(FLUX, { 'clusters/home/apps.yaml': null })).losses).toEqual(['flux-system/apps', 'default/photos'])
+    expect((await review(FLUX, { 'clusters/home/apps.yaml': null })).losses).toEqual([
+      'flux-system/apps',
+      'default/photos',
+    ])
     expect((await review(FLUX, { [SYNC]: '' })).losses).toEqual(['flux-system/flux-system'])
   })
 
@@ -121,7 +124,9 @@ describe('the layout of flux bootstrap', () => {
     ['is another repository', { 'clusters/home/own.yaml': gitRepository('own').replace('homelab', 'other') }, []],
   ])('a Kustomization whose source %s', async (_, sources, losses) => {
     const apps = fluxSync('apps', './apps').replace('GitRepository, name: flux-system', 'GitRepository, name: own')
-    expect((await review({ ...FLUX, ...sources, 'clusters/home/apps.yaml': apps }, { [PVC]: null })).losses).toEqual(losses)
+    expect((await review({ ...FLUX, ...sources, 'clusters/home/apps.yaml': apps }, { [PVC]: null })).losses).toEqual(
+      losses,
+    )
   })
 })
 
@@ -154,10 +159,15 @@ test.each([
 })
 
 describe("Slipway's own files in the engine's tree", () => {
-  const ignoring = (rules: string): string => root('./clusters/home', '', gitRepository('flux-system', `ignore: "${rules}"`))
+  const ignoring = (rules: string): string =>
+    root('./clusters/home', '', gitRepository('flux-system', `ignore: "${rules}"`))
   test.each<[string, Edits, readonly string[]]>([
     ['nothing excludes the cluster file', { '.sourceignore': null }, [SPEC]],
-    ['a kustomization leaves it out', { '.sourceignore': null, 'clusters/home/kustomization.yaml': kustomization(['apps.yaml', 'flux-system']) }, []],
+    [
+      'a kustomization leaves it out',
+      { '.sourceignore': null, 'clusters/home/kustomization.yaml': kustomization(['apps.yaml', 'flux-system']) },
+      [],
+    ],
     ['the GitRepository ignores it', { '.sourceignore': null, [SYNC]: ignoring('cluster.yaml') }, []],
     ['the GitRepository includes it again', { [SYNC]: ignoring(String.raw`/*\n!/clusters\n!/apps`) }, [SPEC]],
     [
