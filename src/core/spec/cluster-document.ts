@@ -63,7 +63,7 @@ export const importedDocument = (components: z.ZodType<ComponentSettings>) =>
 
 /** The fields of both. The JSON schema and the reference page are generated from it and its descriptions. */
 export const anyClusterDocument = (components: z.ZodType<ComponentSettings>) =>
-  documentOf({ ...builtFields(components), imported: imported.optional() })
+  documentOf({ imported: imported.optional(), ...builtFields(components) })
 
 export type ClusterDocument = z.output<ReturnType<typeof clusterDocument>>
 export type ImportedDocument = z.output<ReturnType<typeof importedDocument>>

@@ -25,7 +25,6 @@ export function checkNotBuilt({ spec, facts }: Context): readonly ProblemFields[
     {
       code: 'plan.import-changed',
       what: `Slipway manages the machines of ${spec.name}, so an edit cannot turn it into an imported cluster`,
-      where: 'spec.imported',
       remedy: `Revert the edit. To manage the machines yourself, first run \`slipway detach ${spec.name}\`.`,
       retry: 'never',
     },
@@ -38,7 +37,6 @@ export function checkNotImported({ name }: BuiltSpec, { imported }: Facts): read
     {
       code: 'plan.import-changed',
       what: `${name} is imported, and Slipway cannot take over its machines`,
-      where: 'spec.machines',
       remedy: 'Revert the edit. Give a new cluster another name.',
       retry: 'never',
     },
@@ -96,7 +94,7 @@ function checkEngine(context: Context): readonly ProblemFields[] {
   const { engine } = spec.gitops
   if (engine === 'none') return []
   const engines = facts.imported?.engines
-  const problem = { code: 'plan.foreign-engine', where: 'spec.gitops' }
+  const problem = { code: 'plan.foreign-engine', where: 'spec.gitops.engine' }
   if (engines === undefined)
     return [
       {

@@ -19,5 +19,5 @@ export const imported = z
     ),
   })
   .describe(
-    'Marks a cluster whose machines Slipway does not manage. `slipway import cluster` writes it. It replaces `kubernetes`, `network` and `machines`.',
+    'Marks a cluster whose machines Slipway does not manage. `slipway import cluster` writes it. Such a file has no `kubernetes`, `endpoint`, `network`, `providers`, `machines`, `access`, `upgrades` or `backup.etcd`. Any other file needs `kubernetes`, `network` and `machines`.',
   )
