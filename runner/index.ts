@@ -3,7 +3,7 @@
  * commands that do not always need it import it dynamically.
  */
 export { mirrorWarnings } from './workflows/policy/mirror-policy.ts'
-export { readRunnerConfig, type ProxmoxConnection, type RunnerConfig } from './config.ts'
+export { type KubeconfigConnection, readRunnerConfig, type ProxmoxConnection, type RunnerConfig } from './config.ts'
 
 export { enroll, type ManualKey, publicSigningKey } from './agent/enroll.ts'
 export { eventLine } from './agent/reporter.ts'
@@ -16,6 +16,7 @@ export { adoptCluster, type Claim } from './workflows/adopt.ts'
 export { applyCluster, localPolicyProblems, type ApplyResult } from './workflows/apply/apply-cluster.ts'
 export { diagnoseCluster } from './workflows/diagnose/diagnose-cluster.ts'
 export { backupFindings } from './workflows/diagnose/backup-copies.ts'
+export { surveyCluster } from './workflows/import/survey-cluster.ts'
 export { type JobSummary, latestJob } from './workflows/observe/latest-job.ts'
 export { listPods, type PodSummary } from './workflows/observe/pods.ts'
 export { type ClusterSnapshot, readSnapshot } from './workflows/observe/snapshot.ts'

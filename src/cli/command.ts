@@ -95,7 +95,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   config: 'Read and change values in a cluster file',
   secrets: 'Manage SOPS-encrypted files and their age recipients, in any repository',
   keys: 'Inspect, rotate and revoke cluster keys',
-  import: "Convert another tool's configuration to a cluster file",
+  import: "Write a cluster file for a running cluster, or from another tool's configuration",
   export: "Convert a cluster file to another tool's configuration",
   backup: 'Create, inspect and restore encrypted cluster backups',
   volumes: 'List, restore and purge the volumes of deleted claims',

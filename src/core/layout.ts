@@ -88,7 +88,8 @@ export function bootstrappedByFlux(name: string, paths: readonly string[]): Prob
     code: 'repository.flux-bootstrap',
     what: `clusters/${name} is managed by \`flux bootstrap\`, and Slipway's files there would stop that Flux from syncing`,
     where: sync,
-    remedy: 'Give the new cluster another name. To move your workloads to it, see docs/how-to/gitops-engines.md.',
+    remedy:
+      'To keep that cluster, run `slipway import cluster`. To build a new one, give it another name: see docs/how-to/gitops-engines.md.',
     retry: 'never',
   }
 }

@@ -133,6 +133,11 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./volumes/purge.ts')).volumesPurge,
   },
   {
+    name: 'import cluster',
+    summary: 'Write a cluster file for a running cluster, without changing it',
+    load: async () => (await import('./import-cluster.ts')).importCluster,
+  },
+  {
     name: 'import kubespray',
     summary: 'Write a cluster file from a Kubespray inventory',
     load: async () => (await import('./kubespray/import.ts')).importKubespray,

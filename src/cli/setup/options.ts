@@ -22,6 +22,9 @@ export interface SetupOptions {
   readonly giteaTokenFile?: string
   readonly maintainers?: string
   readonly host?: readonly string[]
+  readonly kubeconfig?: string
+  readonly context?: string
+  readonly root?: string
   readonly distribution?: string
   readonly proxy?: string
   readonly proxmoxUrl?: string
@@ -72,6 +75,9 @@ export const SETUP_OPTIONS = [
     '--host <address...>',
     'Use existing hosts, such as `ada@192.168.1.20`, instead of Proxmox; the first is the control plane',
   ],
+  ['--kubeconfig <file>', 'Import the cluster of this kubeconfig instead of building one'],
+  ['--context <name>', 'Context of that kubeconfig (default: the current one)'],
+  ['--root <namespace/name>', "Which of that cluster's GitOps roots to follow, if it has several"],
   ['--distribution <name>', 'Kubernetes distribution: `kubeadm` or `k3s` (default: kubeadm)'],
   ['--proxy <url>', 'SOCKS5 proxy through which the machines are reached, such as `socks5h://127.0.0.1:1055`'],
   ['--proxmox-url <url>', 'Address of any Proxmox node, such as `pve1.lan`'],
@@ -88,7 +94,10 @@ export const SETUP_OPTIONS = [
   ['--first-address <address>', 'First of three consecutive unused addresses, with prefix length'],
   ['--gateway <address>', "Network gateway (default: the bridge's gateway, or the first address of the subnet)"],
   ['--first-id <id>', 'First of three consecutive VM ids (default: the first free ones from 401)'],
-  ['--engine <engine>', 'GitOps engine: `flux`, `argocd` or `fleet` (default: flux)'],
+  [
+    '--engine <engine>',
+    'GitOps engine: `flux`, `argocd` or `fleet` (default: flux, or the one that an imported cluster runs)',
+  ],
   ['--recovery <recipient>', 'Public age key for recovering secrets and backups (default: generate a key pair)'],
   [
     '--backups <where>',

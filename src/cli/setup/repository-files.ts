@@ -6,25 +6,15 @@ import { POLICY_FILE, yamlNames } from '../../core/layout.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
-import type { Call } from '../call.ts'
 import { init } from '../commands/init.ts'
 import { RECOVERY_FILE } from '../secrets/recovery-key.ts'
-import { clustersIn, readCluster, readClusters, type Workspace } from '../workspace/clusters.ts'
+import { clustersIn, type ParsedCluster, readCluster, readClusters } from '../workspace/clusters.ts'
 import { cancelled, type Dialog } from './dialog.ts'
-import type { SetupOptions } from './options.ts'
+import { importIntoSetup } from './import/setup-dialog.ts'
 import { proposeProxmoxCluster } from './proxmox-cluster.ts'
 import { connectProxmox } from './proxmox-connection.ts'
-import type { Site } from './site.ts'
+import type { SetupContext } from './site.ts'
 import { writeRunnerFile } from './write-runner-file.ts'
-
-export interface SetupContext extends Site {
-  readonly call: Call<SetupOptions>
-  readonly dialog: Dialog
-  readonly workspace: Workspace
-  /** `owner/name` */
-  readonly repository: string
-  readonly publicUrl: string | undefined
-}
 
 /** Writes whichever of the policy, the cluster and `runner.yaml` is missing. */
 export async function writeRepositoryFiles(
@@ -35,10 +25,16 @@ export async function writeRepositoryFiles(
   const name = call.args[0] ?? present[0] ?? STARTER.name
   const connections: Record<string, ProxmoxConnection> = {}
   const written = [...(await writePolicy(context))]
-  if (!present.includes(name)) {
-    const others = present.length === 0 ? [] : await readClusters(workspace, present)
+  const others = present.length === 0 ? [] : await readClusters(workspace, present)
+  const source = await chooseSource(
+    context,
+    others.find(({ cluster }) => cluster === name),
+  )
+  if (source === 'cluster') return importIntoSetup(context, written)
+  if (source !== undefined) {
     const machines = await chooseMachines(
       context,
+      source,
       connections,
       others.flatMap(({ spec }) => spec ?? []),
     )
@@ -58,7 +54,7 @@ export async function writeRepositoryFiles(
     dialog.warn(
       `If ${name} is already running and its runner was lost, continue with: ${call.invocation} recover ${name}`,
     )
-  dialog.done(`Cluster ${name}:\n${machines.join('\n')}`)
+  dialog.done(spec.imported ? `Cluster ${name}, imported` : `Cluster ${name}:\n${machines.join('\n')}`)
   if (written.length > 0) dialog.done(`Wrote ${summarize(written)}`)
   if (written.includes(RECOVERY_FILE))
     dialog.warn(`${RECOVERY_FILE} decrypts all secrets and backups. Move it to a safe place off this machine.`)
@@ -86,28 +82,50 @@ async function writePolicy({ call, dialog, workspace }: SetupContext): Promise<r
 
 type InitOptions = Parameters<typeof init.run>[0]['options']
 
+const SOURCES = {
+  proxmox: 'New VMs on Proxmox VE',
+  hosts: 'Existing hosts that I can reach over SSH',
+  cluster: 'A cluster I already have, by its kubeconfig',
+} as const
+type Source = keyof typeof SOURCES
+
+/** Returns `undefined` if the cluster file exists and there is nothing to ask. */
+async function chooseSource(
+  { call: { options }, dialog, runner }: SetupContext,
+  existing: ParsedCluster | undefined,
+): Promise<Source | undefined> {
+  const given = (
+    [
+      ['hosts', '--host', options.host],
+      ['proxmox', '--proxmox-url', options.proxmoxUrl],
+      ['cluster', '--kubeconfig', options.kubeconfig ?? options.context],
+    ] as const
+  ).filter(([, , value]) => value !== undefined)
+  if (given.length > 1)
+    throw new Problem({
+      code: 'cli.argument',
+      what: `${given.map(([, flag]) => flag).join(' and ')} cannot be combined`,
+      remedy: 'Pass only one of them.',
+      retry: 'never',
+    })
+  const source = given[0]?.[0]
+  const connection = existing?.spec?.imported?.connection
+  const lacksConnection = connection !== undefined && runner?.connections[connection] === undefined
+  if (source === 'cluster' || lacksConnection) return 'cluster'
+  if (existing !== undefined) return undefined
+  const message = 'Where do the machines come from?'
+  return dialog.select({ message, flag: '--host', given: source, choices: SOURCES, initial: 'proxmox' })
+}
+
 /** @param connections - Receives the connection that this creates. */
 async function chooseMachines(
   { call, dialog, keys, runner }: SetupContext,
+  source: Exclude<Source, 'cluster'>,
   connections: Record<string, ProxmoxConnection>,
   others: readonly ClusterSpec[],
 ): Promise<InitOptions> {
   const { options } = call
-  if (options.host !== undefined && options.proxmoxUrl !== undefined)
-    throw new Problem({
-      code: 'cli.argument',
-      what: '--host and --proxmox-url cannot be combined',
-      remedy: 'Pass only one of them.',
-      retry: 'never',
-    })
   if (options.host !== undefined) return { host: options.host }
-  const source = await dialog.select({
-    message: 'Where do the machines come from?',
-    flag: '--host',
-    given: options.proxmoxUrl && 'proxmox',
-    choices: { proxmox: 'New VMs on Proxmox VE', hosts: 'Existing hosts that I can reach over SSH' },
-    initial: 'proxmox',
-  })
   if (source === 'hosts') {
     const hosts = await dialog.text({
       message: 'Which hosts? The first becomes the control plane.',

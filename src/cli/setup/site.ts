@@ -7,7 +7,7 @@ import { writeOriginRecord } from '../../forge/local/origin-record.ts'
 import type { RemoteAddress } from '../../forge/local/remote-address.ts'
 import { openWorkingCopy, writablePath } from '../../forge/local/working-copy.ts'
 import type { Call } from '../call.ts'
-import { resolveWorkingDirectory } from '../workspace/clusters.ts'
+import { resolveWorkingDirectory, type Workspace } from '../workspace/clusters.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
 import { type AppSettings, createAppSecrets, openAppSettings } from './app-settings.ts'
 import type { Dialog } from './dialog.ts'
@@ -22,6 +22,15 @@ export interface Site {
   /** The content of `runnerFile`, if it exists. */
   readonly runner: RunnerConfig | undefined
   readonly keys: Keystore
+}
+
+export interface SetupContext extends Site {
+  readonly call: Call<SetupOptions>
+  readonly dialog: Dialog
+  readonly workspace: Workspace
+  /** `owner/name` */
+  readonly repository: string
+  readonly publicUrl: string | undefined
 }
 
 export async function openSite({ options, globals, terminal }: Call<SetupOptions>): Promise<Site> {

@@ -49,13 +49,13 @@ export async function writeRunnerFile(
     ...settings,
     allow: { ...allow, ...(bucket !== undefined && { buckets: [bucketAddress(bucket)] }) },
   }
-  await ignoreRunnerFile(root, runnerFile)
+  await ignoreLocally(root, runnerFile)
   writeFileSync(runnerFile, runnerYaml(site), { flag: 'wx', mode: 0o600 })
   return relative(root, runnerFile)
 }
 
-/** A repository that already has a cluster may not ignore `runner.yaml`. `info/exclude` needs no commit. */
-async function ignoreRunnerFile(root: string, file: string): Promise<void> {
+/** Keeps a private file out of Git, if the repository does not ignore it. `info/exclude` needs no commit. */
+export async function ignoreLocally(root: string, file: string): Promise<void> {
   const path = relative(root, file)
   if (path.startsWith('..') || (await git(root, 'check-ignore', '--quiet', path)).ok) return
   const exclude = resolve(root, (await gitLine(root, 'rev-parse', '--git-path', 'info/exclude')) ?? '.git/info/exclude')

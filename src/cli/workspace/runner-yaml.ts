@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { Document, isNode, visit } from 'yaml'
-import type { ProxmoxConnection } from '../../../runner/index.ts'
+import type { KubeconfigConnection, ProxmoxConnection } from '../../../runner/index.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 
 /** The fields of a generated `runner.yaml` that depend on the site. */
@@ -11,7 +11,7 @@ interface RunnerSettings {
   readonly backups?: { readonly copyTo: string }
   readonly repositories?: readonly string[]
   readonly clusters: readonly string[]
-  readonly connections?: Readonly<Record<string, ProxmoxConnection>>
+  readonly connections?: Readonly<Record<string, ProxmoxConnection | KubeconfigConnection>>
   readonly allow: Readonly<Record<string, readonly (string | number)[]>>
 }
 

@@ -13,6 +13,7 @@ import type { Exchange } from '../../../sim/proxmox/proxmox.ts'
 import { readConfig } from '../../../src/entry/config.ts'
 import { createGithubApp, formOf, submit } from '../../support/github-browser.ts'
 import { runOnProxmoxNode } from '../../support/proxmox-shell.ts'
+import { gitRepository, kustomization, readOnlyKube } from '../../support/read-only-kube.ts'
 import { type ConsoleOptions, slipway, temporaryRepository } from './console.ts'
 
 const PROXMOX_TOKEN = `${GUIDE_TOKEN.id}=${GUIDE_TOKEN.secret}`
@@ -284,4 +285,34 @@ test('setup writes where backups are copied into runner.yaml, and rejects a dire
     'https://s3.example.org/home-etcd',
   ])
   expect((await settings('none')).backups).toBeUndefined()
+})
+
+test('setup imports a running cluster, keeps its .sops.yaml, and hides the policy from a Flux that syncs the root', async () => {
+  await using forge = await simGitlab()
+  await using kube = await readOnlyKube()
+  using place = await site(forge)
+  kube.objects = [gitRepository(await forge.sshUrl('house/homelab')), kustomization('flux-system', './')]
+  const sops = 'creation_rules:\n  - pgp: ABCD\n'
+  writeFileSync(place.path('.sops.yaml'), sops)
+  const argv = ['--kubeconfig', kube.kubeconfig]
+  expect(await place.problem([...argv, '--host', 'ada@10.4.0.9'])).toMatchObject({ code: 'cli.argument' })
+  rmSync(place.path('slipway.policy.yaml'))
+
+  expect((await place.setup([...argv, '--json'])).json).toMatchObject([{ cluster: 'home' }])
+  expect(place.git('ls-files', '--others', '--exclude-standard').split('\n')).toEqual([
+    '.sops.yaml',
+    '.sourceignore',
+    'clusters/home/cluster.yaml',
+    'slipway.policy.yaml',
+  ])
+  expect(place.read('.sops.yaml')).toBe(sops)
+  expect(place.read('.sourceignore')).toContain('\n/slipway.policy.yaml\n')
+  expect(place.read('slipway.policy.yaml')).not.toContain('$schema')
+  expect((await place.setup(['--json'])).json).toMatchObject([{ files: [] }])
+
+  // As in a new clone on another machine.
+  rmSync(place.path('runner.yaml'))
+  expect(await place.problem([])).toMatchObject({ remedy: expect.stringContaining('--kubeconfig') })
+  expect((await place.setup([...argv, '--json'])).json).toMatchObject([{ files: ['runner.yaml'] }])
+  expect(kube.requests.filter((line) => !line.startsWith('GET '))).toEqual([])
 })
