@@ -16,19 +16,23 @@ export interface Routes {
   close(): Promise<void>
 }
 
-/** @throws Problem if the jump host is unusable or does not forward to the cluster's API. */
+/**
+ * @param api - Absent for an imported cluster, whose first request shows whether its API is reachable.
+ * @throws Problem if the jump host is unusable or does not forward to the cluster's API.
+ */
 export async function openRoutes(
   { proxy, ssh }: Pick<RunnerConfig, 'proxy' | 'ssh'>,
-  { host, port }: Pick<Endpoint, 'host' | 'port'>,
+  api: Pick<Endpoint, 'host' | 'port'> | undefined,
   identity: Pick<SshIdentity, 'site' | 'agent'>,
 ): Promise<Routes> {
   const direct = createDialer(proxy)
   const jump = ssh?.jumpHost && (await openJumpHost(ssh.jumpHost, direct, identity))
   // Otherwise a run would create the control plane and then time out waiting for its API.
-  await jump?.assertForwards(host, port).catch(async (error: unknown) => {
-    await jump.close()
-    throw error
-  })
+  if (api !== undefined)
+    await jump?.assertForwards(api.host, api.port).catch(async (error: unknown) => {
+      await jump.close()
+      throw error
+    })
   const lan = jump?.dial ?? direct
   return {
     direct,

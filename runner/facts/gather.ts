@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import type { Facts, HostFacts } from '../../src/core/model/facts.ts'
+import { type Facts, type HostFacts, noFacts } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import { runningVersions } from '../../src/core/catalog/running-versions.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
@@ -7,6 +7,7 @@ import type { Lan } from '../lan/lan.ts'
 import { fetchCredentials } from './fetch-credentials.ts'
 import { formerHosts, withFormerHosts } from './former-hosts.ts'
 import { hostFacts } from './host-facts.ts'
+import { importedFacts, recordedImport } from './imported-facts.ts'
 import { inheritedVmFacts } from './inherited-vms.ts'
 import { keystoreFacts, kubeFacts } from './kube-facts.ts'
 import { machineFacts, providerFacts, readInventories } from './provider-facts.ts'
@@ -24,6 +25,17 @@ const PARALLEL_HOSTS = 16
  */
 export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Facts> {
   const takenAt = new Date(lan.clock.now()).toISOString()
+  if (spec.imported !== undefined) {
+    const cluster = await importedFacts(spec, lan)
+    return {
+      ...noFacts(spec.name),
+      takenAt,
+      runner: lan.runner ?? hostname(),
+      ...cluster,
+      ...(cluster.apiSilent === true ? lastVersions(before) : {}),
+      artifacts: lan.keys.artifacts(),
+    }
+  }
   await lan.distribution.facts.refreshCredentials(lan)
   const pendingInventories = readInventories(spec, lan)
   const pendingHosts = allHosts([...spec.machines, ...formerHosts(spec, before)], async (machine) => {
@@ -51,6 +63,7 @@ export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): 
     // The deploy key may outlive the cluster, and must then stay in the plan.
     ...(destroyed ? await keystoreFacts(lan) : kubernetes),
     ...(!destroyed && kubernetes.apiSilent === true ? lastVersions(before) : {}),
+    ...recordedImport(lan),
     ...backupFacts(spec, lan),
     artifacts: lan.keys.artifacts(),
   }

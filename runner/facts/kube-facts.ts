@@ -32,12 +32,31 @@ export async function kubeFacts(
 ): Promise<{ readonly kubernetes?: KubernetesFacts; readonly gitops?: GitopsFacts }> {
   const kube = await apiOf(lan)
   if (kube === undefined) return await keystoreFacts(lan)
-  const version = (await kube.version()).replace(/^v/, '').slice(0, MAX_VERSION)
-  const nodes = await kube.list('v1', 'Node')
   const controlPlanes = controlPlaneVersions(
     await kube.list('v1', 'Pod', { namespace: 'kube-system', labelSelector: 'tier=control-plane' }),
   )
   const record = await readRecord(kube)
+  const nodes = await kube.list('v1', 'Node')
+  return {
+    kubernetes: {
+      ...(await commonFacts(kube, record, nodes, controlPlanes)),
+      made: { ...(await immutableSettings(kube, nodes)), ...endpointOf(lan) },
+      ...(await cniVersion(kube, builtSpec(lan.spec).network.cni.kind)),
+      ...(await managedGates(kube, record.get(GATES_RECORD))),
+      ...(await managedOidc(kube, record.get(OIDC_RECORD))),
+    },
+    ...(await gitopsFacts(lan, kube, record)),
+  }
+}
+
+/** The version, nodes, volumes and components, which any cluster has, however it was built. */
+export async function commonFacts(
+  kube: KubeApi,
+  record: ReadonlyMap<string, string>,
+  nodes: readonly KubeObject[],
+  controlPlanes: ReadonlyMap<string, string> = new Map(),
+): Promise<KubernetesFacts> {
+  const version = (await kube.version()).replace(/^v/, '').slice(0, MAX_VERSION)
   const volumeState = await readVolumeState(kube, record)
   const local = localVolumes(volumeState.volumes)
   const volumes = volumeFacts(volumeState, nodes)
@@ -47,29 +66,22 @@ export async function kubeFacts(
     ),
   )
   return {
-    kubernetes: {
-      version,
-      nodes: Object.fromEntries(
-        nodes.map((node) => {
-          const { name } = node.metadata
-          const nodeVolumes = local.get(name)
-          return [
-            name,
-            {
-              ...nodeFacts(node, controlPlanes.get(name)),
-              ...(nodeVolumes === undefined ? {} : { volumes: nodeVolumes }),
-            },
-          ]
-        }),
-      ),
-      made: { ...(await immutableSettings(kube, nodes)), ...endpointOf(lan) },
-      ...(await cniVersion(kube, builtSpec(lan.spec).network.cni.kind)),
-      ...(await managedGates(kube, record.get(GATES_RECORD))),
-      ...(await managedOidc(kube, record.get(OIDC_RECORD))),
-      ...(volumes && { volumes }),
-      components,
-    },
-    ...(await gitopsFacts(lan, kube, record)),
+    version,
+    nodes: Object.fromEntries(
+      nodes.map((node) => {
+        const { name } = node.metadata
+        const nodeVolumes = local.get(name)
+        return [
+          name,
+          {
+            ...nodeFacts(node, controlPlanes.get(name)),
+            ...(nodeVolumes === undefined ? {} : { volumes: nodeVolumes }),
+          },
+        ]
+      }),
+    ),
+    ...(volumes && { volumes }),
+    components,
   }
 }
 
@@ -105,7 +117,8 @@ async function apiOf(lan: Lan): Promise<KubeApi | undefined> {
   }
 }
 
-async function gitopsFacts(
+/** The facts of the engine that Slipway installed. */
+export async function gitopsFacts(
   lan: Lan,
   kube: KubeApi | undefined,
   record: ReadonlyMap<string, string>,

@@ -5,6 +5,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { BackupDirectory } from '../state/backup-directory.ts'
 import type { Buckets } from '../clients/buckets.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
+import type { KubeconfigCluster } from '../clients/kubeconfig-file/open.ts'
 import type { LanKeys } from '../state/keys.ts'
 import type { Connector } from './connector.ts'
 import type { Remote } from '../clients/remote.ts'
@@ -24,7 +25,7 @@ export interface Lan extends Pick<Facts, 'hostAddresses'> {
   readonly fence: number
   /** The name that this runner enrolled with. Absent if it works without an app. */
   readonly runner?: string
-  /** The spec's Kubernetes distribution. */
+  /** The spec's Kubernetes distribution. Reading it for an imported cluster throws `spec.needs-machines`. */
   readonly distribution: Distribution<Lan>
   /** The provider of each kind of machine. */
   readonly providers: Readonly<Record<Machine['kind'], Provider<Lan>>>
@@ -40,10 +41,12 @@ export interface Lan extends Pick<Facts, 'hostAddresses'> {
    */
   tailnetKey(connection: string): TailnetKey
   /**
-   * A Kubernetes client with the admin credentials from the keystore.
+   * A Kubernetes client with the admin credentials from the keystore, or with an imported cluster's kubeconfig.
    * @throws Problem `kube.no-credentials` if none are stored.
    */
   kube(): Promise<KubeApi>
+  /** Opens the kubeconfig of an imported cluster. Absent for any other. */
+  readonly importedConnection?: () => Promise<KubeconfigCluster>
   readonly sources: Sources
   readonly keys: LanKeys
   readonly backups: BackupDirectory

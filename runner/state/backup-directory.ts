@@ -3,6 +3,7 @@ import { createReadStream, existsSync, readdirSync, readFileSync, statSync } fro
 import { mkdir, open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Problem } from '../../src/core/model/problem.ts'
+import { IMPORT_RECORD } from './import-record.ts'
 import type { Keystore } from './keystore.ts'
 import { clusterDirectory } from './file-keys.ts'
 import { BackupRecord } from './backup-record.ts'
@@ -177,10 +178,12 @@ export function invalidRecords({ directory }: Pick<BackupDirectory, 'directory'>
     .filter((file) => !BackupRecord.safeParse(readJson(file)).success)
 }
 
-/** The clusters of a repository whose admin kubeconfig is in the keystore. */
+/** The clusters of a repository whose admin kubeconfig or import record is in the keystore. */
 export function clustersIn(keys: Keystore, repository: string): readonly string[] {
-  return namesIn(keys.path(`clusters/${repository}`)).filter(
-    (cluster) => keys.read(`${clusterDirectory(repository, cluster)}/kubeconfig`) !== undefined,
+  return namesIn(keys.path(`clusters/${repository}`)).filter((cluster) =>
+    ['kubeconfig', IMPORT_RECORD].some(
+      (file) => keys.read(`${clusterDirectory(repository, cluster)}/${file}`) !== undefined,
+    ),
   )
 }
 

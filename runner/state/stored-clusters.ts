@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { readIdentity } from './identity.ts'
+import { IMPORT_RECORD } from './import-record.ts'
 import type { Keystore } from './keystore.ts'
 import { clusterDirectory } from './file-keys.ts'
 import { repositoryPath } from '../../src/core/model/owner-mark.ts'
@@ -20,9 +21,10 @@ export function repositoriesOf(keys: Keystore): readonly string[] {
  * The repository id under which a cluster's admin credentials are stored.
  * @throws Problem `kube.no-credentials`
  */
-export function repositoryWithCredentials(keys: Keystore, spec: Owner): string {
+export function repositoryWithCredentials(keys: Keystore, spec: Owner & Pick<ClusterSpec, 'imported'>): string {
   const repository = repositoryOfCluster(keys, spec)
-  if (hasCredentials(keys, repository, spec.name)) return repository
+  // The credentials of an imported cluster are in the kubeconfig that `runner.yaml` names.
+  if (spec.imported !== undefined || hasCredentials(keys, repository, spec.name)) return repository
   throw noCredentials(keys, spec.name)
 }
 
@@ -54,5 +56,7 @@ export function enrolledFor(keys: Keystore, sshUrl: string): string {
 }
 
 function hasCredentials(keys: Keystore, repository: string, cluster: string): boolean {
-  return existsSync(keys.path(`${clusterDirectory(repository, cluster)}/kubeconfig`))
+  return ['kubeconfig', IMPORT_RECORD].some((file) =>
+    existsSync(keys.path(`${clusterDirectory(repository, cluster)}/${file}`)),
+  )
 }

@@ -16,7 +16,6 @@ import { factsArchive } from '../state/facts-archive.ts'
 import type { Keystore } from '../state/keystore.ts'
 import { rotate, type RotationContext } from './rotate/rotate.ts'
 import { withHostAddresses } from '../../src/core/hosts/names.ts'
-import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 /** The operations on the LAN that the agent and the CLI share. A connection is opened for one job and then closed. */
 export interface LanAccess<Lan> {
@@ -59,8 +58,8 @@ export const journalOf = (keys: Keystore): Journal => fileJournal(join(keys.dire
 
 /** Tells the user how to reach the cluster. */
 export function resultNotes(spec: ClusterSpec, facts: Facts): readonly string[] {
-  if (facts.kubernetes === undefined) return []
-  const { host, port } = withHostAddresses(builtSpec(spec), facts).endpoint
+  if (facts.kubernetes === undefined || spec.imported !== undefined) return []
+  const { host, port } = withHostAddresses(spec, facts).endpoint
   return [
     `The API server is at ${host}:${port}; run \`slipway kubeconfig ${spec.name}\` on the runner to get the admin kubeconfig`,
   ]

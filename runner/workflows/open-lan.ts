@@ -26,7 +26,8 @@ import { type NameResolution, resolveHostNames } from '../host/host-names.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import { distributionOf } from '../distributions/index.ts'
 import { providersByKind } from '../providers/index.ts'
-import { builtSpec } from '../../src/core/spec/built-spec.ts'
+import type { KubeconfigCluster } from '../clients/kubeconfig-file/open.ts'
+import { openImported } from './open-imported.ts'
 
 /** The cluster to open the LAN for. */
 export interface LanInput {
@@ -59,11 +60,22 @@ export async function openLan(
   const lanKeys = fileLanKeys(keys, repository, spec.name, clock, spec.gitops.keyType)
   const agent = agentSocket(config)
   const identity = { ...lanKeys, ...(agent === undefined ? {} : { agent }) }
-  const routes = await openRoutes(config, builtSpec(spec).endpoint, identity)
+  const routes = await openRoutes(config, spec.endpoint, identity)
   const remote = sshRemote(routes.ssh, identity, sudoWith(config.sudo))
   const providerClients = new Map<string, Closable<unknown>>()
   let cluster: { readonly kubeconfig: string; readonly api: KubeApi } | undefined
   const runner = readIdentity(keys)?.name
+  let opened: Promise<KubeconfigCluster> | undefined
+  const { imported } = spec
+  const importedConnection =
+    imported &&
+    (() =>
+      (opened ??= openImported(
+        { config, keys, clock },
+        { repository, cluster: spec.name },
+        imported,
+        routes.kubernetes,
+      )))
 
   return {
     repository,
@@ -71,7 +83,9 @@ export async function openLan(
     ...addresses,
     fence,
     ...(runner === undefined ? {} : { runner }),
-    distribution: distributionOf(spec),
+    get distribution() {
+      return distributionOf(spec)
+    },
     providers: providersByKind,
     remote,
     providerClient<Client>(connector: Connector<Client>, name: string) {
@@ -89,7 +103,9 @@ export async function openLan(
       if (connection?.kind !== 'tailnet') throw noConnection(name, 'tailnet', config)
       return readTailnetKey(name, connection)
     },
+    ...(importedConnection && { importedConnection }),
     async kube() {
+      if (importedConnection !== undefined) return (await importedConnection()).kube
       const { kubeClient } = await import('../clients/kube-client.ts')
       const kubeconfig = lanKeys.kubeconfig()
       if (kubeconfig === undefined)
@@ -130,6 +146,7 @@ export async function openLan(
     async [Symbol.asyncDispose]() {
       await remote.close()
       await cluster?.api.close()
+      await (await opened?.catch(() => undefined))?.kube.close()
       await Promise.all([...providerClients.values()].map((api) => api.close()))
       await routes.close()
     },

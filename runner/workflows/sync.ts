@@ -2,7 +2,8 @@ import type { EngineStatus } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Lan } from '../lan/lan.ts'
 import { readRecord } from '../cluster/gitops/record.ts'
-import { requestReconcile } from '../cluster/gitops/request-reconcile.ts'
+import { existingFetchRequests } from '../cluster/gitops/existing-engine.ts'
+import { requestReconcile, sendFetchRequests } from '../cluster/gitops/request-reconcile.ts'
 import { engineStatus } from '../cluster/gitops/engine-status.ts'
 import { pending, waitFor } from '../clients/wait-for.ts'
 
@@ -17,7 +18,11 @@ const STABLE_POLLS = { ready: 3, failed: 8 }
 export async function syncCluster(lan: Lan, waitMs: number, signal: AbortSignal): Promise<EngineStatus> {
   const { clock, engine, spec } = lan
   const kube = await lan.kube()
-  if (engine.name === 'none' || (await readRecord(kube)).get('engine.pointed') === undefined)
+  const { existing } = spec.gitops
+  if (
+    existing === undefined &&
+    (engine.name === 'none' || (await readRecord(kube)).get('engine.pointed') === undefined)
+  )
     throw new Problem({
       code: 'gitops.not-installed',
       what: `${spec.name} has no GitOps engine that follows the repository`,
@@ -25,7 +30,9 @@ export async function syncCluster(lan: Lan, waitMs: number, signal: AbortSignal)
         engine.name === 'none' ? 'Set `gitops.engine` and apply it.' : `Finish the cluster: slipway apply ${spec.name}`,
       retry: 'never',
     })
-  await requestReconcile(lan, kube, String(clock.now()), signal)
+  const stamp = String(clock.now())
+  if (existing === undefined) await requestReconcile(lan, kube, stamp, signal)
+  else await sendFetchRequests(existingFetchRequests(spec, existing, stamp), lan, kube, signal)
   let last: EngineStatus | undefined
   let unchanged = 0
   return await waitFor(clock, { signal, withinMs: waitMs, orElse: () => engineStatus(lan, kube) }, async () => {
@@ -33,6 +40,6 @@ export async function syncCluster(lan: Lan, waitMs: number, signal: AbortSignal)
     unchanged = status.state === last?.state && status.commit === last.commit ? unchanged + 1 : 0
     last = status
     const isFinal = (status.state === 'ready' || status.state === 'failed') && unchanged >= STABLE_POLLS[status.state]
-    return isFinal ? status : pending(`waiting for ${engine.name}`)
+    return isFinal ? status : pending(`waiting for ${existing?.engine ?? engine.name}`)
   })
 }

@@ -14,8 +14,9 @@ import { fileLanKeys } from '../state/file-keys.ts'
 import type { Keystore } from '../state/keystore.ts'
 import { retentionStart } from '../state/retention-start.ts'
 import { noCredentials } from '../state/stored-clusters.ts'
+import { openImported } from './open-imported.ts'
 
-/** A cluster whose admin credentials are in the keystore. */
+/** A cluster whose admin credentials or import record are in the keystore. */
 export interface StoredCluster {
   readonly repository: string
   readonly cluster: string
@@ -52,26 +53,31 @@ export function volumeMaintenance(
 }
 
 /** Connects to a cluster's API without its spec, so that neither Git nor an invalid file can stop the protection. */
-export async function openKube(
-  { config, keys, clock }: Site,
-  { repository, cluster }: StoredCluster,
-): Promise<KubeApi & AsyncDisposable> {
-  const lanKeys = fileLanKeys(keys, repository, cluster, clock)
+export async function openKube(site: Site, stored: StoredCluster): Promise<KubeApi & AsyncDisposable> {
+  const { config, keys, clock } = site
+  const lanKeys = fileLanKeys(keys, stored.repository, stored.cluster, clock)
   const kubeconfig = lanKeys.kubeconfig()
-  if (kubeconfig === undefined) throw noCredentials(keys, cluster)
-  const { kubeClient } = await import('../clients/kube-client.ts')
-  const { hostname, port } = new URL(readKubeconfig(kubeconfig).server)
   const agent = agentSocket(config)
   const identity = { ...lanKeys, ...(agent === undefined ? {} : { agent }) }
-  const routes = await openRoutes(config, { host: hostname, port: port === '' ? 443 : Number(port) }, identity)
-  const kube = kubeClient(kubeconfig, routes.kubernetes, clock)
-  return {
-    ...kube,
-    async [Symbol.asyncDispose]() {
-      await kube.close()
-      await routes.close()
-    },
+  await using stack = new AsyncDisposableStack()
+  const routes = await openRoutes(config, kubeconfig === undefined ? undefined : endpointOf(kubeconfig), identity)
+  stack.defer(() => routes.close())
+  const connect = async (): Promise<KubeApi> => {
+    if (kubeconfig !== undefined)
+      return (await import('../clients/kube-client.ts')).kubeClient(kubeconfig, routes.kubernetes, clock)
+    const imported = lanKeys.importRecord()
+    if (imported === undefined) throw noCredentials(keys, stored.cluster)
+    return (await openImported(site, stored, imported, routes.kubernetes)).kube
   }
+  const kube = await connect()
+  stack.defer(() => kube.close())
+  const opened = stack.move()
+  return { ...kube, [Symbol.asyncDispose]: () => opened.disposeAsync() }
+}
+
+function endpointOf(kubeconfig: string): { readonly host: string; readonly port: number } {
+  const { hostname, port } = new URL(readKubeconfig(kubeconfig).server)
+  return { host: hostname, port: port === '' ? 443 : Number(port) }
 }
 
 /** The facts about a cluster's volumes, and every released volume, of which the facts hold a limited number. */

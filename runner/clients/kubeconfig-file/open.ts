@@ -1,4 +1,4 @@
-import type { X509Certificate } from 'node:crypto'
+import { X509Certificate } from 'node:crypto'
 import { Problem } from '../../../src/core/model/problem.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Dial } from '../https-agent.ts'
@@ -15,6 +15,8 @@ export interface KubeconfigCluster {
   readonly caFingerprint: string
   readonly server: string
   readonly context: string
+  /** When the client certificate in the file expires, in epoch milliseconds. */
+  readonly clientExpiresAt?: number
 }
 
 export interface OpenOptions {
@@ -37,7 +39,13 @@ export async function openKubeconfig(source: KubeconfigFile, options: OpenOption
   for (const [index, authority] of candidates.entries()) {
     const kube = clientOf(source.file, context, authority, options)
     if (index === candidates.length - 1 || (await isIssuer(kube)))
-      return { kube, caFingerprint: fingerprintOf(authority), server: context.server, context: context.name }
+      return {
+        kube,
+        caFingerprint: fingerprintOf(authority),
+        server: context.server,
+        context: context.name,
+        ...expiryOf(context),
+      }
   }
   throw new Problem({
     code: 'kube.other-cluster',
@@ -51,6 +59,11 @@ export async function openKubeconfig(source: KubeconfigFile, options: OpenOption
 
 const fingerprintOf = ({ fingerprint256 }: X509Certificate): string =>
   `sha256:${fingerprint256.replaceAll(':', '').toLowerCase()}`
+
+function expiryOf(context: KubeconfigContext): Pick<KubeconfigCluster, 'clientExpiresAt'> {
+  const cert = context.credentials().clientCertificate?.cert
+  return cert === undefined ? {} : { clientExpiresAt: new X509Certificate(cert).validToDate.getTime() }
+}
 
 /** Finds out which CA of a bundle issued the server's certificate. Closes the client unless it is that one. */
 async function isIssuer(kube: KubeApi): Promise<boolean> {

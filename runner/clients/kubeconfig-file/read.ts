@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import * as z from 'zod'
 import { Problem } from '../../../src/core/model/problem.ts'
-import { yamlValue } from '../../../src/core/yaml-documents.ts'
+import { yamlDocuments } from '../../../src/core/yaml-documents.ts'
 import type { KubeconfigConnection } from '../../config.ts'
 import type { KubeCredentials } from '../kube-transport.ts'
 import { ExecPlugin } from './exec-plugin.ts'
@@ -95,11 +95,10 @@ function readDocument(file: string): unknown {
   // A kubeconfig can name a command to run.
   if ((mode & 0o022) !== 0)
     throw invalid(file, `it is writable by other users (mode ${(mode & 0o777).toString(8)})`, `chmod 0600 ${file}`)
-  try {
-    return yamlValue(content)
-  } catch {
-    throw invalid(file, 'it is not valid YAML')
-  }
+  const [document] = yamlDocuments(content)
+  // The parser's messages quote the text, which holds credentials.
+  if (document === undefined || document.errors.length > 0) throw invalid(file, 'it is not valid YAML')
+  return document.toJS()
 }
 
 function serverOf(file: string, { server, 'proxy-url': proxy }: z.infer<typeof Cluster>): string {

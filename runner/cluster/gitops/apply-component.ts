@@ -1,6 +1,7 @@
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { installComponent } from './install.ts'
+import { claimInstallation } from './ownership.ts'
 import { CHANGING, readRecord, writeRecord } from './record.ts'
 
 const TIMEOUT_MS = 10 * 60_000
@@ -14,6 +15,7 @@ export const applyComponent: Action<'apply-component', Lan> = {
   },
   async apply(step, lan, context) {
     const kube = await lan.kube()
+    await claimInstallation(lan, kube)
     const key = `component.${step.component.name}`
     if ((await readRecord(kube)).has(key)) await writeRecord(kube, { [key]: CHANGING })
     await installComponent(step.component, step, lan, context)

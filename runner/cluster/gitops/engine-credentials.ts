@@ -5,6 +5,7 @@ import type { SshKeyPair } from '../../../src/secrets/ssh-key.ts'
 import { readAnySshKey } from '../../../src/secrets/ssh-key-of-type.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { assertNoForeignObjects } from './ownership.ts'
 
 export interface EngineCredentials {
   /** Whether the engine decrypts SOPS files. */
@@ -23,6 +24,7 @@ export async function applyEngineCredentials(
   kube: KubeApi,
   { sops, signal, keeps = async () => true }: EngineCredentials,
 ): Promise<void> {
+  await assertNoForeignObjects(lan, kube, await credentials(lan, sops ? PLACEHOLDER : undefined))
   if (!sops) return kube.apply(await credentials(lan), { signal })
   const inCluster = await identitiesInCluster(lan, kube)
   await lan.keys.adoptAgeKeys(async () => inCluster.map(({ identity }) => identity))

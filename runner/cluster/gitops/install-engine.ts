@@ -2,6 +2,7 @@ import { versionOf } from '../../../src/core/bundle-directory.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { awaitCreated, awaitWorkloads, installComponent } from './install.ts'
+import { claimEngine, claimInstallation } from './ownership.ts'
 import { CHANGING, readRecord, writeRecord } from './record.ts'
 
 /** Allows for pulling several images of a few hundred megabytes over a home connection. */
@@ -17,6 +18,7 @@ export const installEngine: Action<'install-engine', Lan> = {
   },
   async apply(step, lan, context) {
     const kube = await lan.kube()
+    await claimInstallation(lan, kube)
     const record = await readRecord(kube)
     if (record.has('engine.installed')) await writeRecord(kube, { 'engine.installed': CHANGING })
     // Upstream manifests overwrite objects that `point-engine` changed, such as Argo CD's known hosts, so it must run
@@ -24,7 +26,7 @@ export const installEngine: Action<'install-engine', Lan> = {
     if (record.has('engine.pointed')) await writeRecord(kube, { 'engine.pointed': null })
     for (const component of step.components) {
       context.progress(`applying ${component.name} ${versionOf(component)}`)
-      const objects = await installComponent(component, step, lan, context)
+      const objects = await installComponent(component, step, lan, context, () => claimEngine(lan, kube, step.engine))
       await awaitWorkloads(objects, component.namespace, lan, context)
       await awaitCreated(component, lan, context)
     }

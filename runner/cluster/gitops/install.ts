@@ -6,6 +6,7 @@ import type { ActionContext } from '../../executor/action.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { recordInventory, pruneInventory } from './inventory.ts'
+import { assertNoForeignObjects } from './ownership.ts'
 import { taintsOf } from '../node-mark.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import { isRolledOut } from '../rollout.ts'
@@ -25,6 +26,7 @@ export async function installComponent(
   sources: { readonly mirrors: SourceMirrors; readonly kubernetesVersion: string },
   lan: Lan,
   context: ActionContext,
+  beforeApply?: () => Promise<void>,
 ): Promise<readonly KubeObject[]> {
   const objects = await lan.sources.objects(component, { ...sources, signal: context.signal })
   const createsNamespace = objects.some(
@@ -36,6 +38,8 @@ export async function installComponent(
       : [{ apiVersion: 'v1', kind: 'Namespace', metadata: { name: component.namespace } }]
   const all = [...namespace, ...objects]
   const kube = await lan.kube()
+  await assertNoForeignObjects(lan, kube, all, component.namespace)
+  await beforeApply?.()
   await recordInventory(component, all, kube)
   await kube.apply(all, { namespace: component.namespace, signal: context.signal })
   await pruneInventory(component, all, kube, context)

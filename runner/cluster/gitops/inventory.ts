@@ -88,7 +88,17 @@ async function discoverInventory({ name, namespace }: ComponentRef, objects: rea
 }
 
 /** True if only Slipway applies the object. Helm does not use server-side apply, and is detected by its annotation. */
-function isOnlyOurs({ metadata }: KubeObject): boolean {
+function isOnlyOurs(object: KubeObject): boolean {
+  const appliers = appliersOf(object)
+  return (
+    appliers.length > 0 &&
+    appliers.every((manager) => manager === FIELD_MANAGER) &&
+    object.metadata.annotations?.['meta.helm.sh/release-name'] === undefined
+  )
+}
+
+/** The field managers that have applied the object server-side. */
+export function appliersOf({ metadata }: KubeObject): readonly string[] {
   const { managedFields = [] } = metadata as {
     readonly managedFields?: readonly {
       readonly manager?: string
@@ -96,14 +106,9 @@ function isOnlyOurs({ metadata }: KubeObject): boolean {
       readonly subresource?: string
     }[]
   }
-  const appliers = managedFields.filter(
-    ({ operation, subresource }) => operation === 'Apply' && subresource === undefined,
-  )
-  return (
-    appliers.length > 0 &&
-    appliers.every(({ manager }) => manager === FIELD_MANAGER) &&
-    metadata.annotations?.['meta.helm.sh/release-name'] === undefined
-  )
+  return managedFields
+    .filter(({ operation, subresource }) => operation === 'Apply' && subresource === undefined)
+    .map(({ manager = '' }) => manager)
 }
 
 /** Ignores the API version within a group, and any namespace that a chart gives a cluster-scoped object. */

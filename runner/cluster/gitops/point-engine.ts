@@ -2,6 +2,7 @@ import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { applyEngineCredentials, hasIdentities } from './engine-credentials.ts'
+import { assertNoForeignObjects, claimInstallation } from './ownership.ts'
 import { readRecord, writeRecord } from './record.ts'
 
 const TIMEOUT_MS = 5 * 60_000
@@ -17,6 +18,8 @@ export const pointEngine: Action<'point-engine', Lan> = {
   },
   async apply(step, lan, context) {
     const kube = await lan.kube()
+    await claimInstallation(lan, kube)
+    await assertNoForeignObjects(lan, kube, step.objects)
     // Apply the Secrets first. Without them the engine reports a failure that would mislead the user.
     await applyEngineCredentials(lan, kube, { sops: step.ageIdentity, signal: context.signal })
     await kube.apply(step.objects, { signal: context.signal })

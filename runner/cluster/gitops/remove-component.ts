@@ -1,6 +1,7 @@
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { pruneInventory } from './inventory.ts'
+import { claimInstallation } from './ownership.ts'
 import { CHANGING, readRecord, writeRecord } from './record.ts'
 
 const TIMEOUT_MS = 5 * 60_000
@@ -12,6 +13,7 @@ export const removeComponent: Action<'remove-component', Lan> = {
   },
   async apply(step, lan, context) {
     const kube = await lan.kube()
+    await claimInstallation(lan, kube)
     const key = `component.${step.component}`
     await writeRecord(kube, { [key]: CHANGING })
     await pruneInventory({ name: step.component }, [], kube, context)

@@ -17,6 +17,7 @@ import { ports } from './checks/ports.ts'
 import { services } from './checks/services.ts'
 import { sops } from './checks/sops.ts'
 import { tailnet } from './checks/tailnet.ts'
+import { diagnoseImported } from './diagnose-imported.ts'
 import { providersByKind } from '../../providers/index.ts'
 import { isInThisCluster } from '../../../src/core/model/membership.ts'
 
@@ -35,12 +36,16 @@ const CHECKS: Readonly<Record<string, Check>> = {
 export async function* diagnoseCluster(lan: Lan): AsyncGenerator<Finding> {
   const { spec } = lan
   if (spec.lifecycle === 'destroy') return
+  const named = (finding: Finding): Finding => ({ ...finding, about: `${spec.name} ${finding.about}` })
+  if (spec.imported !== undefined) {
+    for await (const finding of diagnoseImported(spec, lan)) yield named(finding)
+    return
+  }
   if (lan.keys.kubeconfig() === undefined) {
     yield* await refusedVms(lan)
     return
   }
   await lan.distribution.facts.refreshCredentials(lan)
-  const named = (finding: Finding): Finding => ({ ...finding, about: `${spec.name} ${finding.about}` })
   const [cluster, hosts] = await Promise.all([
     kubeFacts(lan).catch((error: unknown) => failedCheck('API', error)),
     mapHosts(spec.machines, async (machine) => ({ machine, host: await hostFacts(spec, machine, lan) })),

@@ -1,10 +1,13 @@
+import { engineOf } from '../../../src/blueprint/engines.ts'
 import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { statusOf } from '../../../src/core/model/conditions.ts'
 import type { WatchedObject } from '../../../src/core/model/gitops-engine.ts'
+import type { ExistingEngine } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
+import { isSuspended, syncObjects } from '../../cluster/gitops/existing-engine.ts'
 import type { Lan } from '../../lan/lan.ts'
 
 export interface ComponentHealth {
@@ -27,7 +30,10 @@ export async function componentHealth({ spec, engine }: Lan, kube: KubeApi): Pro
   ])
   const rootMessage = engine.readStatus(root).message
   const components = componentsOf(spec).map((one) => ({ ...one, watched: engine.watchedComponents([one]) }))
-  return Promise.all(
+  const { existing } = spec.gitops
+  const usersOwn =
+    existing === undefined ? [] : (await syncObjects(existing, kube)).map((object) => syncHealth(existing, object))
+  const health = await Promise.all(
     [SYSTEM, ...components].map(async ({ name, namespace, watched }): Promise<ComponentHealth> => {
       const objects = await read(watched)
       if (watched.length > 0 && objects.length === 0)
@@ -42,6 +48,18 @@ export async function componentHealth({ spec, engine }: Lan, kube: KubeApi): Pro
       return { name, namespace, state: 'healthy', message: ready }
     }),
   )
+  return [...health, ...usersOwn]
+}
+
+/** One Kustomization, HelmRelease, Application or GitRepo of the user's own engine. */
+function syncHealth({ engine }: ExistingEngine, object: KubeObject): ComponentHealth {
+  const { name, namespace = '' } = object.metadata
+  const row = { name: `${object.kind.toLowerCase()}/${name}`, namespace }
+  if (isSuspended(object)) return { ...row, state: 'degraded', message: 'suspended' }
+  const { state, commit, message } = engineOf(engine).readStatus([object])
+  if (state === 'ready')
+    return { ...row, state: 'healthy', message: commit === undefined ? 'ready' : `applied ${commit.slice(0, 7)}` }
+  return { ...row, state: state === 'failed' ? 'failed' : 'degraded', message: redact(message ?? state) }
 }
 
 function describeUnready(workload: KubeObject): readonly string[] {

@@ -4,7 +4,6 @@ import { Problem } from '../../../src/core/model/problem.ts'
 import { planDenials, siteDenials } from '../../../src/core/policy/runner-denials.ts'
 import type { Denial } from '../../../src/core/policy/runner-policy.ts'
 import { describeDenial, howToAllow } from '../../../src/core/report/denials.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { RunnerConfig } from '../../config.ts'
 
 /**
@@ -26,7 +25,7 @@ export function policyProblems(
  * @returns every violation. Empty if the runner may connect to all machines.
  */
 export function siteProblems(
-  spec: Pick<ClusterSpec, 'name' | 'machines'>,
+  spec: Parameters<typeof siteDenials>[0],
   repository: string | undefined,
   config: RunnerConfig,
 ): readonly Problem[] {

@@ -1,5 +1,5 @@
 import type { Finding } from '../../../src/core/model/finding.ts'
-import { type Check, type CheckContext, NAMESPACE, until } from './check.ts'
+import type { Check, CheckContext } from './check.ts'
 import { authentik } from './checks/authentik.ts'
 import { certificates } from './checks/certificates.ts'
 import { cuda } from './checks/cuda.ts'
@@ -13,6 +13,7 @@ import { postgresql } from './checks/postgresql.ts'
 import { secrets } from './checks/secrets.ts'
 import { valkey } from './checks/valkey.ts'
 import { volumes } from './checks/volumes.ts'
+import { withTestNamespace } from './test-namespace.ts'
 
 /** In the order in which they run. */
 const CHECKS: readonly Check[] = [
@@ -30,9 +31,6 @@ const CHECKS: readonly Check[] = [
   jupyterhub,
 ]
 
-const NAMESPACE_REF = { apiVersion: 'v1', kind: 'Namespace', name: NAMESPACE }
-const GONE_WITHIN_MS = 2 * 60_000
-
 export interface Verification extends Omit<CheckContext, 'kube'> {
   /** Receives the findings of each check as soon as it ends. */
   readonly found: (finding: Finding) => void
@@ -47,22 +45,8 @@ export interface Verification extends Omit<CheckContext, 'kube'> {
 export async function verifyCluster({ found, stress, ...verification }: Verification): Promise<void> {
   const kube = await verification.lan.kube()
   const context: CheckContext = { ...verification, kube }
-  await deleteLeftovers(context)
-  try {
-    await kube.apply([{ apiVersion: 'v1', kind: 'Namespace', metadata: { name: NAMESPACE } }], {
-      signal: context.signal,
-    })
+  await withTestNamespace(context, async () => {
     for (const check of stress === true ? [...CHECKS, gpuStress] : CHECKS)
       for (const finding of await check(context)) found(finding)
-  } finally {
-    await kube.delete(NAMESPACE_REF)
-  }
-}
-
-async function deleteLeftovers(context: CheckContext): Promise<void> {
-  const { kube } = context
-  if ((await kube.get(NAMESPACE_REF)) === undefined) return
-  context.progress('deleting the test objects of an earlier run')
-  await kube.delete(NAMESPACE_REF)
-  await until(context, GONE_WITHIN_MS, async () => ((await kube.get(NAMESPACE_REF)) === undefined ? true : undefined))
+  })
 }

@@ -1,4 +1,5 @@
 import { adoptCluster, type Claim } from '../../../runner/index.ts'
+import { builtSpec } from '../../core/spec/built-spec.ts'
 import { repositoryPath } from '../../core/model/owner-mark.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { count } from '../../core/report/plan-summary.ts'
@@ -22,7 +23,7 @@ export const adopt: CommandSpec<{ readonly yes?: boolean }> = {
   },
   async run({ options, args, globals, terminal, print, json }) {
     const workspace = await openWorkspace(globals, terminal)
-    const spec = await readCluster(workspace, args[0] ?? '')
+    const spec = builtSpec(await readCluster(workspace, args[0] ?? ''))
     const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     const here = repositoryPath(spec.repository.sshUrl)
     const { machines, outcome } = await adoptCluster(config, spec, {

@@ -161,11 +161,10 @@ function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>):
     case 'succeeded':
       print(isWhole ? `\n✔ ${cluster} matches its spec.\n\n` : '\n✔ The selected steps are done.\n\n')
       print(clusterState(result.facts))
-      print(
-        isWhole
-          ? `\nNext: ${invocation} kubeconfig ${cluster} -o ${cluster}.kubeconfig\n`
-          : `\nNext: ${invocation} apply ${cluster}, for the rest\n`,
-      )
+      if (!isWhole) print(`\nNext: ${invocation} apply ${cluster}, for the rest\n`)
+      else if (result.facts.imported === undefined)
+        print(`\nNext: ${invocation} kubeconfig ${cluster} -o ${cluster}.kubeconfig\n`)
+      else if (result.facts.imported.recorded !== undefined) print(`\nNext: ${invocation} status ${cluster}\n`)
       return 0
     case 'cancelled':
       print(`\n✖ Stopped between two steps. To resume, run: ${invocation} apply ${cluster}\n`)

@@ -80,7 +80,7 @@ async function storedKubeconfig(config: RunnerConfig, cluster: string, root: str
       if (text !== undefined) found.set(repository, text)
     }
   const [text] = found.values()
-  if (text === undefined) throw noCredentials(keys, cluster)
+  if (text === undefined) throw importedProblem(config, cluster) ?? noCredentials(keys, cluster)
   if (new Set(found.values()).size === 1) return text
   const { origin } = await openWorkingCopy(root)
   if (origin !== undefined) {
@@ -93,6 +93,21 @@ async function storedKubeconfig(config: RunnerConfig, cluster: string, root: str
     remedy: `Run this in a clone of the repository that you mean, or look in ${keys.directory}/clusters.`,
     retry: 'never',
   })
+}
+
+/** The kubeconfig of an imported cluster is the user's own, and may hold other clusters too. */
+function importedProblem({ connections }: RunnerConfig, cluster: string): Problem | undefined {
+  for (const [name, connection] of Object.entries(connections)) {
+    if (connection.kind !== 'kubeconfig' || (connection.cluster ?? name) !== cluster) continue
+    const context = connection.context === undefined ? '' : ` --context ${connection.context}`
+    return new Problem({
+      code: 'kube.no-credentials',
+      what: `${cluster} is imported, so Slipway stores no kubeconfig for it`,
+      remedy: `Use the one that runner.yaml names: kubectl --kubeconfig ${connection.file}${context}`,
+      retry: 'never',
+    })
+  }
+  return undefined
 }
 
 function writePrivate(file: string, text: string, force: boolean): void {

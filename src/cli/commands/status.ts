@@ -97,8 +97,10 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
   const backupInfo = backup === undefined ? {} : { backup }
   const unobserved = spec.machines.filter(({ name }) => !Object.hasOwn(facts.machines, name)).map(({ name }) => name)
   // If no machine was observed, the plan says nothing about the cluster's state.
-  if (unobserved.length === spec.machines.length)
+  if (spec.imported === undefined && unobserved.length === spec.machines.length)
     return { cluster, facts, ...backupInfo, problems: [unknownState(unobserved)] }
+  const unread = facts.imported?.problem
+  if (unread !== undefined) return { cluster, facts, problems: [{ ...unread, retry: 'later' }] }
   const drift = unknown === undefined ? await liveDrift(spec, facts, config) : undefined
   return {
     cluster,

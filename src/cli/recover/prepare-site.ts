@@ -1,4 +1,5 @@
 import { LOCAL_REPOSITORY, readRunnerConfig, type RunnerConfig } from '../../../runner/index.ts'
+import { builtSpec } from '../../core/spec/built-spec.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { readEmbeddedConfig } from '../../entry/embedded.ts'
 import type { Call } from '../call.ts'
@@ -64,7 +65,7 @@ export async function prepareSite(
   const workspace = await openWorkspace(globals, terminal)
   const repository = (workspace.copy.origin ?? origin).path
   if (runner === undefined) {
-    const spec = await readCluster(workspace, backup.cluster)
+    const spec = builtSpec(await readCluster(workspace, backup.cluster))
     const served = mode === 'none' ? undefined : repository
     const file = await writeRunnerFile({ ...site, call, dialog, publicUrl, repository: served }, spec, {})
     dialog.done(`Wrote ${file}`)

@@ -1,4 +1,5 @@
 import { createReadStream, statSync } from 'node:fs'
+import { builtSpec } from '../../core/spec/built-spec.ts'
 import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import {
@@ -44,7 +45,7 @@ export async function runRecovery(call: Call<RecoverOptions>): Promise<number> {
   const workspace = await openWorkspace(globals, terminal)
   // The runner takes the repository's address from the app, and the machines' ownership markers contain it.
   const copy = known === undefined ? workspace.copy : { ...workspace.copy, repository: known.git }
-  const spec = await readCluster({ ...workspace, copy }, cluster)
+  const spec = builtSpec(await readCluster({ ...workspace, copy }, cluster))
   const specCommit = await mergedSpecCommit(copy.root, cluster, spec.repository.branch)
 
   const recovered = await recoverCluster(
@@ -104,6 +105,10 @@ export async function runRecovery(call: Call<RecoverOptions>): Promise<number> {
 
 /** Runs first, so that a wrong file or key is reported before anything is set up. */
 async function readBackup({ options, args, globals, terminal }: Call<RecoverOptions>) {
+  const [requested] =
+    args.length === 0 ? [] : await readClusters(await openWorkspace(globals, terminal), args.slice(0, 1))
+  // An imported cluster has no backups, and a new runner needs only its kubeconfig.
+  if (requested?.spec !== undefined) builtSpec(requested.spec)
   const file = options.from === undefined ? undefined : resolve(terminal.cwd, options.from)
   if (file === undefined || statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
     throw new Problem({

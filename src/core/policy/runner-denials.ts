@@ -62,14 +62,41 @@ export function planDenials(
 
 /** Checks a cluster before gathering facts, which involves logging in to its machines. */
 export function siteDenials(
-  { name, machines }: Pick<ClusterSpec, 'name' | 'machines'>,
+  { name, machines, imported }: Pick<ClusterSpec, 'name' | 'machines'> & Partial<Pick<ClusterSpec, 'imported'>>,
   repository: string | undefined,
   policy: RunnerPolicy,
 ): readonly Denial[] {
   const hosts = machines
     .filter(({ address, hostName }) => address !== hostName && !allowedHost(address, policy.allow.hosts))
     .map((machine) => notListed('allow.hosts', machine.address, `${machine.name}: ${machine.address}`))
-  return [...clusterDenials(name, repository, policy), ...hosts]
+  const connection = imported === undefined ? [] : kubeconfigDenials(imported.connection, name, repository, policy)
+  return [...clusterDenials(name, repository, policy), ...hosts, ...connection]
+}
+
+/**
+ * Checks that an imported cluster may use a connection. A CA fingerprint is no secret, so without this any spec could
+ * take any of the runner's kubeconfigs.
+ */
+export function kubeconfigDenials(
+  name: string,
+  cluster: string,
+  repository: string | undefined,
+  { connections, repositories }: RunnerPolicy,
+): readonly Denial[] {
+  const connection = getOwn(connections, name)
+  if (connection?.kind !== 'kubeconfig')
+    return [{ what: `there is no connection "${name}" of kind kubeconfig`, setting: 'connections', value: name }]
+  const denial = (field: 'cluster' | 'repository', value: string): Denial => ({
+    what: `connection "${name}" is not for ${field} "${value}"`,
+    setting: `connections.${name}.${field}`,
+    value,
+  })
+  const isOpenToRepository =
+    connection.repository === undefined ? repositories.length <= 1 : connection.repository === repository
+  return [
+    ...((connection.cluster ?? name) === cluster ? [] : [denial('cluster', cluster)]),
+    ...(repository === undefined || isOpenToRepository ? [] : [denial('repository', repository)]),
+  ]
 }
 
 function clusterDenials(cluster: string, repository: string | undefined, policy: RunnerPolicy): readonly Denial[] {
@@ -97,7 +124,8 @@ function stepDenials({ step, impact }: PlannedStep, facts: Facts, policy: Runner
       setting: 'allow.impact',
       value: impact,
     })
-  if ('connection' in step) {
+  // The connection of an imported cluster is checked for the whole cluster.
+  if ('connection' in step && step.kind !== 'record-import') {
     const kind = step.kind === 'join-tailnet' ? 'tailnet' : 'proxmox'
     if (getOwn(connections, step.connection)?.kind !== kind)
       denials.push({

@@ -13,7 +13,10 @@ const Names = z.array(z.string())
 export const RunnerPolicy = z.object({
   repositories: Names,
   clusters: Names,
-  connections: z.record(z.string(), z.object({ kind: z.string() })),
+  connections: z.record(
+    z.string(),
+    z.object({ kind: z.string(), cluster: z.string().optional(), repository: z.string().optional() }),
+  ),
   allow: z.object({
     vmids: Names,
     templates: Names,
@@ -49,8 +52,13 @@ export interface Denial {
   readonly what: string
   /** The step that is denied, if it is one. */
   readonly step?: string
-  readonly setting: 'repositories' | 'clusters' | 'connections' | `allow.${keyof RunnerPolicy['allow']}`
-  /** The entry to add to a list, or the lowest limit that is enough. */
+  readonly setting:
+    | 'repositories'
+    | 'clusters'
+    | 'connections'
+    | `connections.${string}`
+    | `allow.${keyof RunnerPolicy['allow']}`
+  /** The entry to add to a list, the lowest limit that is enough, or the value of a connection's field. */
   readonly value: string | number
 }
 

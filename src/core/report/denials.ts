@@ -19,7 +19,7 @@ function remedies(denials: readonly Denial[]): readonly (readonly [Denial['setti
   return [...Map.groupBy(denials, ({ setting }) => setting)].map(([setting, group]) => {
     const values = [...new Set(group.map(({ value }) => value))]
     if (setting === 'allow.impact') return [setting, IMPACTS.findLast((impact) => values.includes(impact))]
-    return [setting, setting === 'allow.destroys' ? values[0] : values]
+    return [setting, setting === 'allow.destroys' || setting.startsWith('connections.') ? values[0] : values]
   })
 }
 

@@ -16,6 +16,7 @@ const documented = matches(readFileSync('docs/reference/troubleshooting.md', 'ut
 const NOT_CODES = new Set<string>([
   ...Notification.shape.type.options,
   'backup.etcd',
+  'engine.created',
   'engine.installed',
   'engine.key',
   'engine.name',

@@ -6,10 +6,12 @@ const about = 'GitOps'
 
 /** Checks that the engine can fetch and apply the repository. */
 export const engineSync: Check = async ({ lan: { spec }, api, gitops }) => {
-  if (api === undefined || spec.gitops.engine === 'none') return []
-  const title = ENGINE_TITLES[spec.gitops.engine]
+  const { existing } = spec.gitops
+  const engine = existing?.engine ?? spec.gitops.engine
+  if (api === undefined || engine === 'none') return []
+  const title = ENGINE_TITLES[engine]
   const status = gitops?.status
-  const failure = engineProblem(spec.gitops.engine, status, spec.name)
+  const failure = engineProblem(engine, status, spec.name)
   if (failure !== undefined)
     return [{ about, state: 'problem', what: redact(failure.what), remedy: failure.remedy ?? '' }]
   if (status?.state === 'ready')
@@ -23,6 +25,17 @@ export const engineSync: Check = async ({ lan: { spec }, api, gitops }) => {
         remedy: `Follow it with \`slipway status ${spec.name} --watch\`.`,
       },
     ]
+  if (existing !== undefined) {
+    const remedy = 'Resume it if it is suspended. Otherwise correct `gitops.existing` in the spec.'
+    return [
+      {
+        about,
+        state: 'problem',
+        what: `${title} is not syncing: ${status?.message ?? 'it reports no status'}`,
+        remedy,
+      },
+    ]
+  }
   const remedy = `\`slipway plan ${spec.name}\` shows whether it still has to be installed.`
   return [{ about, state: 'problem', what: `${title} reports no sync status`, remedy }]
 }

@@ -4,6 +4,10 @@ import { gpuNodes } from '../gpu-pods.ts'
 
 /** Checks the GPUs that the device plugin advertises on each node that should have some. */
 export const gpus: Check = async (context) => {
+  if (context.lan.spec.imported !== undefined)
+    return [
+      { about: 'GPUs', state: 'not-looked-at', what: 'the spec of an imported cluster lists no machines with GPUs' },
+    ]
   const operator = context.lan.spec.components['gpu-operator']
   const observed = (await gpuNodes(context)).map(({ machine, offered }) => ({
     name: machine.name,

@@ -122,7 +122,8 @@ function clientPod(
   at: number,
   targets: ReadonlyMap<string, string>,
 ): KubeObject {
-  const { dnsDomain = 'cluster.local' } = network ?? {}
+  // The domain of an imported cluster is unknown, and is left to the pod's search path.
+  const domain = network === undefined ? '' : `.${network.dnsDomain}`
   return {
     apiVersion: 'v1',
     kind: 'Pod',
@@ -139,7 +140,7 @@ function clientPod(
           command: ['sh', '-c', PROBE],
           env: [
             { name: 'TARGETS', value: [...targets].map(([name, address]) => `${name}=${address}`).join(' ') },
-            { name: 'SERVICE', value: `${SERVER_NAME}.${NAMESPACE}.svc.${dnsDomain}` },
+            { name: 'SERVICE', value: `${SERVER_NAME}.${NAMESPACE}.svc${domain}` },
             ...(cephfs === undefined
               ? []
               : [

@@ -8,12 +8,20 @@ const DEFAULT_CLASS = 'storageclass.kubernetes.io/is-default-class'
 
 /** Writes to a volume of the default storage class and reads the data back. */
 export const volumes: Check = async (context) => {
-  const { kube, signal } = context
+  const { kube, lan, signal } = context
   const about = 'volumes'
   const [first] = (await kube.list('storage.k8s.io/v1', 'StorageClass')).filter(
     ({ metadata }) => metadata.annotations?.[DEFAULT_CLASS] === 'true',
   )
   if (first === undefined) return [{ about, state: 'not-looked-at', what: 'there is no default storage class' }]
+  if (lan.spec.imported !== undefined && first['reclaimPolicy'] === 'Retain')
+    return [
+      {
+        about,
+        state: 'not-looked-at',
+        what: `class ${first.metadata.name} has the reclaim policy Retain, so a test would leave a volume behind`,
+      },
+    ]
   context.progress(`testing a volume of class ${first.metadata.name}`)
   await kube.apply([CLAIM], { signal })
   const [pod] = await runPods(context, [WRITER], VOLUME_WITHIN_MS)

@@ -6,6 +6,7 @@ import {
   tryCopyBackups,
   withExistingCluster,
 } from '../../../../runner/index.ts'
+import { builtSpec } from '../../../core/spec/built-spec.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
@@ -19,7 +20,7 @@ export const backupNow: CommandSpec<Readonly<Record<string, never>>> = {
   exits: { 0: 'the backup was taken and verified', 1: 'error' },
   async run({ args, globals, terminal, print, json }) {
     const workspace = await openWorkspace(globals, terminal)
-    const spec = await readCluster(workspace, args[0] ?? '')
+    const spec = builtSpec(await readCluster(workspace, args[0] ?? ''))
     const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     const [refused] = recipientProblems(spec, config)
     if (refused !== undefined) throw refused

@@ -1,4 +1,5 @@
 import { join, resolve } from 'node:path'
+import { builtSpec } from '../../../core/spec/built-spec.ts'
 import { restoreBackup, type RestoreProposal } from '../../../../runner/index.ts'
 import { encryptedSecretFile } from '../../../core/encrypted-secret.ts'
 import { Problem } from '../../../core/model/problem.ts'
@@ -43,7 +44,7 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
   async run(call) {
     const { options, args, globals, terminal, print, json } = call
     const workspace = await openWorkspace(globals, terminal)
-    const spec = await readCluster(workspace, args[0] ?? '')
+    const spec = builtSpec(await readCluster(workspace, args[0] ?? ''))
     const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     const identities = await readIdentityFile(options.identity, terminal)
     if (options.from === undefined)

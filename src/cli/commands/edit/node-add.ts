@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { builtSpec } from '../../../core/spec/built-spec.ts'
 import { valueAt } from '../../../core/json.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import { MACHINES } from '../../../core/spec/edit/remove-machine.ts'
@@ -40,6 +41,7 @@ export const nodeAdd: CommandSpec<AddOptions> = {
     'Changes only the cluster file, and keeps its comments and layout. Without `--host`, it adds a VM with the provider, Proxmox node and size of the last VM that has the same role. The file is left unchanged if the result is invalid.',
   run: (call) =>
     editCluster(call, async (cluster, workspace) => {
+      if (cluster.spec !== undefined) builtSpec(cluster.spec)
       const { role = 'worker', host, gpus, reservedCpu, reservedMemory, label, taint } = call.options
       const reserved = defined({ cpu: numeric(reservedCpu), memory: reservedMemory })
       const entry = defined({

@@ -1,4 +1,5 @@
 import { removeMachine } from '../../../core/spec/edit/remove-machine.ts'
+import { builtSpec } from '../../../core/spec/built-spec.ts'
 import type { CommandSpec } from '../../command.ts'
 import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'
 
@@ -7,5 +8,9 @@ export const nodeRemove: CommandSpec<EditOptions> = {
   arguments: '<cluster> <name>',
   details:
     'Changes only the cluster file. The machine is drained and removed when the change is applied, which needs the approval that the policy sets for destructive changes. A range such as `w-{1..5}` is shortened or split, and its other machines keep their ids and addresses.',
-  run: (call) => editCluster(call, ({ text }) => removeMachine(text, (call.args[1] ?? '').toLowerCase())),
+  run: (call) =>
+    editCluster(call, ({ text, spec }) => {
+      if (spec !== undefined) builtSpec(spec)
+      return removeMachine(text, (call.args[1] ?? '').toLowerCase())
+    }),
 }

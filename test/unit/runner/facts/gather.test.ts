@@ -263,7 +263,9 @@ test('ignores an invalid date reported by a host', async () => {
   const told = async (stdout: string) => {
     const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
     const laptop = host('laptop')
-    return hostFacts(homeSpec({ machines: [laptop] }), laptop, {
+    const spec = homeSpec({ machines: [laptop] })
+    return hostFacts(spec, laptop, {
+      spec,
       remote,
       clock: systemClock,
       distribution: kubeadm,

@@ -57,7 +57,12 @@ function site(taints: readonly object[], available: number, status: object = {})
     },
   } as unknown as KubeApi
   const clock = { now: () => now, sleep: async (ms: number) => void (now += ms) }
-  const lan = { kube: async () => kube, sources: { objects: async () => [deployment] }, clock } as unknown as Lan
+  const lan = {
+    spec: {},
+    kube: async () => kube,
+    sources: { objects: async () => [deployment] },
+    clock,
+  } as unknown as Lan
   const context: ActionContext = {
     progress: () => undefined,
     signal: new AbortController().signal,

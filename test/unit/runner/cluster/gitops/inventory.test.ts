@@ -51,7 +51,7 @@ async function cluster() {
   async function apply(objects: readonly KubeObject[], hands: KubeApi = kube, namespace = 'tea'): Promise<void> {
     const component = { name: 'tea', namespace } as Component
     const step = { kind: 'apply-component', component, componentDigest: digestOf(objects) } as Step<'apply-component'>
-    const lan = { kube: async () => hands, sources: { objects: async () => objects } } as unknown as Lan
+    const lan = { spec: {}, kube: async () => hands, sources: { objects: async () => objects } } as unknown as Lan
     await applyComponent.apply(step, lan, context)
   }
   return {
@@ -133,7 +133,7 @@ test('removes all objects of a component that left the spec', async () => {
   await apply([cups('one'), cups('two')])
   await kube.apply([cups('mine', 'tea')])
   const step = { kind: 'remove-component', cluster: 'home', component: 'tea' } as const
-  const lan = { kube: async () => kube } as unknown as Lan
+  const lan = { spec: {}, kube: async () => kube } as unknown as Lan
   expect(await removeComponent.check(step, lan, context)).toBe('needed')
   await removeComponent.apply(step, lan, context)
   expect(await removeComponent.check(step, lan, context)).toBe('done')

@@ -1,5 +1,5 @@
-import type { Action } from '../executor/action.ts'
-import type { Lan } from '../lan/lan.ts'
+import type { Action } from '../../executor/action.ts'
+import type { Lan } from '../../lan/lan.ts'
 
 const TIMEOUT_MS = 120_000
 
