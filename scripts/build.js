@@ -1,5 +1,5 @@
 // Builds dist/. npm also runs this where the build tools are missing, so it is plain JavaScript that checks first.
-import { existsSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const root = join(import.meta.dirname, '..')
@@ -18,8 +18,9 @@ if (Number.parseInt(process.versions.node, 10) < 24)
 
 const { bundle } = await import('./bundle.ts')
 const { bundleWorker } = await import('./bundle-worker.ts')
-await bundle(join(root, 'dist'))
-await bundleWorker(join(root, 'dist/worker'))
+const { sbom } = await import('./sbom.ts')
+const bundles = [await bundle(join(root, 'dist')), await bundleWorker(join(root, 'dist/worker'))]
+writeFileSync(join(root, 'dist/sbom.cdx.json'), sbom(bundles, root))
 
 function fail(reason) {
   process.stderr.write(`Cannot build Slipway: ${reason}\n`)

@@ -1,4 +1,4 @@
-import { build, type BuildOptions } from 'esbuild'
+import { build, type BuildOptions, type Metafile } from 'esbuild'
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import manifest from '../package.json' with { type: 'json' }
@@ -21,7 +21,7 @@ const require = process.getBuiltinModule('node:module').createRequire('/');`,
 } as const satisfies BuildOptions
 
 /** Writes the Cloudflare Worker as one module, with its wrangler configuration and licence notices. */
-export async function bundleWorker(directory: string): Promise<void> {
+export async function bundleWorker(directory: string): Promise<Metafile> {
   const { metafile } = await build({
     ...WORKERD_OPTIONS,
     entryPoints: ['src/entry/worker/index.ts'],
@@ -30,6 +30,7 @@ export async function bundleWorker(directory: string): Promise<void> {
   })
   writeFileSync(join(directory, 'THIRD-PARTY-NOTICES.txt'), licenceNotices(metafile, ROOT))
   copyFileSync(join(ROOT, 'src/entry/worker/wrangler.jsonc'), join(directory, 'wrangler.jsonc'))
+  return metafile
 }
 
 // `slipway worker init` runs this file in a checkout, which has no dist/.

@@ -53,9 +53,9 @@ describe('the installed tarball', () => {
       .map((entry) => relative(installed, join(entry.parentPath, entry.name)))
       .filter((path) => !path.startsWith(`node_modules/${RUNTIME}/`))
 
-  test('holds only the launcher and the bundle, in less than 40 MB', () => {
+  test('holds only the launcher, the bundle and files for deployment, in less than 40 MB', () => {
     const top = new Set(files().map((path) => path.split('/')[0]))
-    expect(top).toEqual(new Set(['LICENSE', 'README.md', 'bin', 'dist', 'package.json']))
+    expect(top).toEqual(new Set(['LICENSE', 'README.md', 'bin', 'deploy', 'dist', 'package.json', 'renovate']))
     expect(files().reduce((sum, path) => sum + statSync(join(installed, path)).size, 0)).toBeLessThan(
       MAX_INSTALLED_BYTES,
     )
@@ -69,6 +69,21 @@ describe('the installed tarball', () => {
     for (const name of ['commander', 'ssh2', 'yaml'] as const)
       expect(notices).toContain(`\n${name} ${manifest.devDependencies[name]} (`)
     expect(notices).toContain(readFileSync(join(ROOT, 'node_modules/ssh2/LICENSE'), 'utf8').trim())
+  })
+
+  test('has an SBOM of the libraries whose code the bundles hold', () => {
+    const { components } = JSON.parse(readFileSync(join(installed, 'dist/sbom.cdx.json'), 'utf8')) as {
+      components: { name: string; purl: string }[]
+    }
+    // esbuild names the source of each module in a comment.
+    const sources = files()
+      .filter((path) => path.endsWith('.js'))
+      .flatMap((path) => readFileSync(join(installed, path), 'utf8').match(/^\/\/ node_modules\/\S+$/gm) ?? [])
+    const names = sources.map((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1])
+    expect(new Set(components.map(({ name }) => name))).toEqual(new Set(names))
+    expect(components.map(({ purl }) => purl)).toContain(
+      `pkg:npm/%40octokit/rest@${manifest.devDependencies['@octokit/rest']}`,
+    )
   })
 
   test('adds only the slipway command to the PATH', () => {
