@@ -68,3 +68,12 @@ test('Renovate extracts every exact version of a cluster file, and no bare minor
   expect(dependencies('k3s')).toMatchObject([release('k3s-io/k3s', '1.36.2+k3s1')])
   expect(dependencies('floating')).toEqual([])
 })
+
+test("Renovate's validator accepts the configuration of this repository", { timeout: 300_000 }, () => {
+  const { status, stdout } = spawnSync(process.execPath, [program('renovate-config-validator'), '--strict'], {
+    cwd: ROOT,
+    env: { PATH: process.env['PATH'], RENOVATE_X_IGNORE_RE2: 'true' },
+    encoding: 'utf8',
+  })
+  expect({ status, stdout }).toMatchObject({ status: 0, stdout: expect.stringContaining('.github/renovate.json') })
+})
