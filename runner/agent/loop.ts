@@ -40,6 +40,8 @@ import { type ConfigState, reportedConfig } from './config-watcher.ts'
 
 /** The poll interval while the app is unreachable. It limits load, yet notices recovery within a minute. */
 const RETRY_MS = 10_000
+/** The longest pause before the same job is tried again. Each attempt takes a new lease, which costs the app many writes. */
+const MAX_JOB_RETRY_MS = 300_000
 /** Events that are not reported when a job ends only because this process abandons it. */
 const FINAL_EVENTS: ReadonlySet<RunEventBody['kind']> = new Set(['step-failed', 'refused', 'finished'])
 
@@ -78,6 +80,7 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
     log,
   })
   let lastNote: string | undefined
+  let jobRetryMs = RETRY_MS
   while (!signal.aborted) {
     let intervalMs = RETRY_MS
     try {
@@ -100,15 +103,20 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
           what: `ignoring a job: ${agent.config.file} is invalid`,
           retry: 'later',
         })
-      intervalMs = response.paceMs
+      // An app of release 0.1.0 asks a stopped runner to poll every second.
+      intervalMs = stopped ? Math.max(response.paceMs, RETRY_MS) : response.paceMs
       if (response.note !== undefined && response.note !== lastNote) log.warn(response.note)
       lastNote = response.note
       // Jobs and rotations take priority over scheduled backups, and must not overlap with them.
       if (response.job !== undefined || response.rotation !== undefined) await backups.abort()
       if (response.job !== undefined) {
+        // These apply if the job cannot even be refused, as with a signature that does not verify.
+        intervalMs = jobRetryMs
+        jobRetryMs = Math.min(2 * jobRetryMs, MAX_JOB_RETRY_MS)
         await performJob(agent, response.job, signal)
         intervalMs = 0
       }
+      jobRetryMs = RETRY_MS
       try {
         if (response.rotation !== undefined) await performRotation(agent, response.rotation, signal)
       } finally {

@@ -8,6 +8,9 @@ import type { DesiredState, FactsDocument, OpenPullRequestDocument } from '../st
 const BUSY_INTERVAL_MS = 1_000
 const IDLE_INTERVAL_MS = 10_000
 
+/** While a job waits, the interval is this share of the wait so far. A runner may be unable to take it for days. */
+const WAIT_SHARE = 0.1
+
 /** A pull request that was planned this recently is likely to be merged soon. */
 const RECENT_PLAN_MS = 300_000
 
@@ -37,7 +40,8 @@ export interface PollResult {
   rotation?: SignedRotation
   readonly factsRequests: PollResponse['factsWanted'][number][]
   readonly notes: string[]
-  hasActiveJob: boolean
+  /** The shortest time for which a job that this runner may serve has been queued. */
+  queuedMs?: number
   hasRecentPlan: boolean
 }
 
@@ -72,18 +76,25 @@ export function isRecentlyPlanned({ plannedAt }: OpenPullRequestDocument, now: I
   return after(plannedAt, RECENT_PLAN_MS) > now
 }
 
-/** @param mismatch - Why the runner cannot run this release's plans, if it cannot. */
+function pollIntervalMs({ job, rotation, factsRequests, queuedMs, hasRecentPlan }: PollResult, isCurrent: boolean): number {
+  if (job !== undefined || rotation !== undefined || factsRequests.length > 0 || hasRecentPlan) return BUSY_INTERVAL_MS
+  if (queuedMs === undefined || queuedMs < 0 || !isCurrent) return IDLE_INTERVAL_MS
+  return Math.min(IDLE_INTERVAL_MS, Math.max(BUSY_INTERVAL_MS, Math.round(queuedMs * WAIT_SHARE)))
+}
+
+/**
+ * @param idle - False for a runner that was stopped and takes no work.
+ * @param mismatch - Why the runner cannot run this release's plans, if it cannot.
+ */
 export function pollResponse(result: PollResult, idle: boolean, mismatch: string | undefined): PollResponse {
   const { job, rotation, factsRequests } = result
   const notes = mismatch === undefined ? result.notes : [mismatch, ...result.notes]
-  // A job may wait days for an outdated runner, which need not poll faster meanwhile.
-  const hasWork = (result.hasActiveJob && mismatch === undefined) || rotation !== undefined || factsRequests.length > 0
   return {
     ...(job === undefined ? {} : { job }),
     ...(rotation === undefined || job !== undefined ? {} : { rotation }),
     // A runner gathers facts for its job anyway.
     factsWanted: job ? [] : factsRequests.slice(0, MAX_FACTS_REQUESTS),
-    paceMs: !idle || hasWork || result.hasRecentPlan ? BUSY_INTERVAL_MS : IDLE_INTERVAL_MS,
+    paceMs: idle ? pollIntervalMs(result, mismatch === undefined) : IDLE_INTERVAL_MS,
     ...(notes.length === 0 ? {} : { note: notes.join('; ').slice(0, MAX_NOTE_CHARACTERS) }),
   }
 }

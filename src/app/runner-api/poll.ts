@@ -39,7 +39,7 @@ export async function poll(app: App, runner: RunnerDocument, request: PollReques
   const now = await app.store.now()
   const runnerChanged =
     (await recordCapabilities(app, runner, request)) || after(runner.lastSeen ?? now, ABSENCE_MS) < now
-  const result: PollResult = { factsRequests: [], notes: [], hasActiveJob: false, hasRecentPlan: false }
+  const result: PollResult = { factsRequests: [], notes: [], hasRecentPlan: false }
   for (const repo of runner.repositories) {
     const repository = await loadRepository(app, repo)
     result.hasRecentPlan ||= repository.openPullRequests.some((open) => isRecentlyPlanned(open, now))
@@ -74,10 +74,11 @@ async function loadCluster(
   app: App,
   { runners, runner, now }: PollContext,
   cluster: ClusterDocument,
-): Promise<PolledCluster> {
+): Promise<PolledCluster & { readonly jobSince: string | undefined }> {
   const job = cluster.job ? await app.store.get<JobDocument>(keys.job(cluster.job)) : undefined
   return {
     jobState: job?.value.job.state,
+    jobSince: job?.value.since,
     orphaned: cluster.orphaned,
     eligible: eligibleRunners(runners, cluster.cluster, now).some(({ id }) => id === runner.id),
   }
@@ -94,7 +95,8 @@ async function pollCluster(
   const { cluster: name, wanted: desired } = cluster
   const state = await loadCluster(app, context, cluster)
   const isActive = state.jobState === 'queued' || state.jobState === 'running'
-  result.hasActiveJob ||= isActive
+  if (state.jobState === 'queued' && state.eligible)
+    result.queuedMs = Math.min(result.queuedMs ?? Infinity, Date.parse(now) - Date.parse(state.jobSince ?? now))
   if (isActive && context.runnerChanged) await scheduleTask(app, CHECK_CLUSTER, cluster)
 
   const claim = mayClaimJob(state, request.idle, result) ? await claimJob(app, cluster, runner, request) : undefined

@@ -51,11 +51,13 @@ test.each([
 
 test.each<[string, Given, object]>([
   ['slows down when idle', {}, { paceMs: 10_000 }],
-  ['speeds up for a busy runner', { idle: false }, { paceMs: 1_000 }],
+  ['stays slow for a stopped runner', { idle: false, queuedMs: 0, hasRecentPlan: true }, { paceMs: 10_000 }],
+  ['speeds up for a job that was just queued', { queuedMs: 2_000 }, { paceMs: 1_000 }],
+  ['backs off while a job waits', { queuedMs: 40_000 }, { paceMs: 4_000 }],
   ['speeds up after a recent plan', { hasRecentPlan: true }, { paceMs: 1_000 }],
   [
     'stays slow for an outdated runner',
-    { hasActiveJob: true, mismatch: 'upgrade', notes: ['more'] },
+    { queuedMs: 0, mismatch: 'upgrade', notes: ['more'] },
     { paceMs: 10_000, note: 'upgrade; more' },
   ],
   [
@@ -63,8 +65,8 @@ test.each<[string, Given, object]>([
     { rotation, factsRequests: [factsRequest] },
     { rotation, factsWanted: [factsRequest], paceMs: 1_000 },
   ],
-  ['carries a job alone', { job, rotation, hasActiveJob: true, factsRequests: [factsRequest] }, { job, paceMs: 1_000 }],
+  ['carries a job alone', { job, rotation, factsRequests: [factsRequest] }, { job, paceMs: 1_000 }],
 ])('the response %s', (_, { idle = true, mismatch, ...given }, expected) => {
-  const result = { factsRequests: [], notes: [], hasActiveJob: false, hasRecentPlan: false, ...given }
+  const result = { factsRequests: [], notes: [], hasRecentPlan: false, ...given }
   expect(pollResponse(result, idle, mismatch)).toEqual({ factsWanted: [], ...expected })
 })

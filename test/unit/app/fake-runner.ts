@@ -30,6 +30,7 @@ export interface FakeRunner {
   ask<T>(path: string, body: unknown, tamper?: Readonly<Record<string, string>>): Promise<Answer<T>>
   poll(options?: {
     readonly idle?: boolean
+    readonly facts?: Readonly<Record<string, string>>
     readonly planners?: readonly number[]
     readonly clusters?: readonly string[]
     readonly config?: ReportedConfig
@@ -94,7 +95,7 @@ export async function enrolledAt(
         version: '0.1.0',
         planners: options.planners ?? [PLANNER],
         idle: options.idle ?? true,
-        facts: newest,
+        facts: options.facts ?? newest,
         clusters: options.clusters,
         config: options.config,
       }),

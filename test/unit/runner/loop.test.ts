@@ -156,3 +156,22 @@ test('leaves a job running instead of failing it when the app was unreachable fo
   await runnerLoop(parts, stop.signal)
   expect([polls, told]).toEqual([2, []])
 })
+
+test('backs off while the app offers a job that it cannot verify', async () => {
+  const stop = new AbortController()
+  const app = await signerFrom(await newSigningKey())
+  const job = { order: '{}', fence: 1, leaseUntil: '', signature: await app.sign('something else') }
+  const pauses: number[] = []
+  const parts = {
+    identity: { name: 'closet', appKey: app.publicKey, repositories: [] },
+    config: { file: 'runner.yaml', allow: { steps: 'all' } },
+    keys: fileKeystore(folder),
+    archive: { newest: () => ({}) },
+    client: { poll: async () => ({ job, factsWanted: [], paceMs: 1_000 }) },
+    lan: {},
+    clock: { now: () => 0, sleep: async (ms: number) => void (pauses.push(ms / 1_000) === 7 && stop.abort()) },
+    log: { warn: () => undefined },
+  } as unknown as RunnerDependencies<never>
+  await runnerLoop(parts, stop.signal)
+  expect(pauses).toEqual([10, 20, 40, 80, 160, 300, 300])
+})
