@@ -55,6 +55,18 @@ export async function enrollEmbedded(
   }
 }
 
+/** True if `runner.yaml` lists the repository under its name, or under the name that it had at enrolment. */
+export function listsRepository(
+  { repositories }: Pick<RunnerConfig, 'repositories'>,
+  keys: Keystore,
+  { id, fullName }: { readonly id: string; readonly fullName?: string },
+): boolean {
+  const isListed = (name: string | undefined): boolean =>
+    repositories.some((listed) => listed.toLowerCase() === name?.toLowerCase())
+  if (isListed(fullName)) return true
+  return isListed(readIdentity(keys)?.repositories.find(({ repository }) => repository === id)?.fullName)
+}
+
 /** Both sides must have the record. The app lacks it after a revocation, or if its database was replaced. */
 async function isEnrolled(app: EmbeddedApp, keys: Keystore, name: string): Promise<boolean> {
   const identity = readIdentity(keys)

@@ -22,6 +22,8 @@ export interface Settings {
   readonly catchUpIntervalMs?: number
   /** `manual`: the app has no permission for deploy keys, so the user adds and removes them. */
   readonly deployKeys?: 'manual'
+  /** Limits the app to a list of repositories, which may change while it runs. */
+  readonly serves?: (repo: RepoRef & { readonly fullName?: string }) => boolean
 }
 
 /** The dependencies of the use cases. `entry` builds the real ones. */

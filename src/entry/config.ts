@@ -1,3 +1,4 @@
+import type { Settings } from '../app/app.ts'
 import { Problem } from '../core/model/problem.ts'
 import { configuredForges, FORGE_FILES, type ForgeConfigs, forgeSettingErrors, readForges } from './forges/index.ts'
 import {
@@ -10,7 +11,7 @@ import {
 } from './settings/app.ts'
 import { type Environment, invalidSettings, readVariables } from './settings/variables.ts'
 
-export type AppConfig = AppSettings & ForgeConfigs
+export type AppConfig = AppSettings & ForgeConfigs & Pick<Settings, 'serves'>
 
 /**
  * Reads and validates the app's settings.

@@ -42,6 +42,7 @@ export function wireApp(config: AppConfig, runtime: Runtime, network: Network = 
       ...(config.localOnly && { localOnly: true }),
       ...(polling !== undefined && { polling }),
       ...(catchUpIntervalMs !== undefined && { catchUpIntervalMs }),
+      ...(config.serves && { serves: config.serves }),
       ...(config.deployKeys && { deployKeys: config.deployKeys }),
     },
   }

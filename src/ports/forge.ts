@@ -127,7 +127,7 @@ export interface FileBatch {
 /** Read access to repositories and their pull requests. */
 export interface ForgeReader {
   readonly name: ForgeName
-  /** All repositories that the app can access. */
+  /** All repositories that the app can access, except archived ones. */
   repositories(): Promise<readonly RepoInfo[]>
   repository(repo: RepoRef): Promise<RepoInfo>
   /** Commit at the tip of a branch; `undefined` when there is no such branch. */

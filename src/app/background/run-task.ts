@@ -1,10 +1,15 @@
+import * as z from 'zod'
 import { DeferredProblem, Problem } from '../../core/model/problem.ts'
 import { MAX_TASK_ATTEMPTS, type TaskRun } from '../../ports/scheduler.ts'
 import { after, type App } from '../app.ts'
+import { isUnlisted } from '../events/repositories-in-use.ts'
+import { StoredRepo } from '../state/document-parts.ts'
 import { TASKS } from './registry.ts'
 
 /** One crash may be a power failure. After this many, the task's input is taken to be the cause. */
 const MAX_CRASHES = 3
+
+const RepositoryKey = z.union([StoredRepo, z.object({ repo: StoredRepo }).transform(({ repo }) => repo)])
 
 /**
  * Runs one attempt of a task for a scheduler. The last attempt only gives up, so that it completes even if the work
@@ -18,6 +23,9 @@ export async function runTask(app: App, { name, key: text, attempt, crashes = 0 
     // During a rolling upgrade, a newer replica may get the retry.
     if (task === undefined) throw new TypeError(`Unknown task ${name}`)
     const key = task.key.parse(JSON.parse(text))
+    // The store may hold work from before the repository was taken off the list.
+    const repo = app.settings.serves && RepositoryKey.safeParse(key).data
+    if (repo !== undefined && (await isUnlisted(app, repo))) return
     if (attempt >= MAX_TASK_ATTEMPTS || crashes >= MAX_CRASHES) {
       app.log.error('giving up on a task', { ...fields, crashes })
       return await task.giveUp?.(app, key, crashes >= MAX_CRASHES ? 'crashed' : 'failed')

@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import type { Forge, ForgeName, RepoInfo, RepoRef } from '../../ports/forge.ts'
+import type { Forge, ForgeName, PullRequest, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf, isDue } from '../app.ts'
 import { syncDefaultBranchTask } from '../sync/sync-default-branch.ts'
 import { recordRepository } from '../repository/record-repository.ts'
@@ -18,12 +18,19 @@ import { findChangedPullRequests } from './changed-pull-requests.ts'
 import { findMissedCommands } from './missed-commands.ts'
 import { findMissedMerges } from './missed-merges.ts'
 import { deliveryTask } from './process-delivery.ts'
+import { detectUse, isInUse } from './repositories-in-use.ts'
 
 /** With webhooks: a change whose webhook was lost is noticed within five minutes. */
 export const CATCH_UP_MS = 240_000
 
 /** Without webhooks. Unchanged responses are 304s, which GitHub does not count against the rate limit. */
 const POLLING_MS = 20_000
+
+/** A repository that is not in use is checked this many times less often: by default every six hours with webhooks. */
+const UNUSED_FACTOR = 90
+
+/** Pull requests that one check of such a repository reads, newest first. */
+const MAX_UNUSED_PULLS = 10
 
 function intervalMs({ settings }: App): number {
   return settings.catchUpIntervalMs ?? (settings.polling === true ? POLLING_MS : CATCH_UP_MS)
@@ -44,14 +51,25 @@ export const listRepositoriesTask: TaskDefinition<{ readonly forge: ForgeName; r
       if (value.attempts === 0 && isDue(value.notBefore, now)) await scheduleTask(app, deliveryTask, key)
     await guarded(app, `token for ${name}`, () => recordAppToken(app, forge))
     await guarded(app, `repositories on ${name}`, async () => {
-      const ids = (await forge.repositories()).map(({ id }) => id).sort()
-      const known = new Set((await app.store.get<RepositoriesDocument>(keys.repositories(name)))?.value.ids)
+      const { serves } = app.settings
+      const served = (await forge.repositories()).filter((info) => serves?.(info) ?? true)
+      // A task's key has only the ID, and the list has names.
+      if (serves !== undefined) for (const info of served) await recordRepository(app, info)
+      const ids = served.map(({ id }) => id).sort()
+      const before = (await app.store.get<RepositoriesDocument>(keys.repositories(name)))?.value.ids
+      const known = new Set(before)
+      // The timers of a repository's clusters were dropped while it was off the list.
+      if (serves !== undefined && before !== undefined)
+        for (const info of served) if (!known.has(info.id)) await scheduleTask(app, syncDefaultBranchTask, info)
       await updateDocument<RepositoriesDocument>(app.store, keys.repositories(name), (current) =>
         String(current?.ids) === String(ids) ? undefined : { ids },
       )
       // Webhooks that were sent while the app was down are lost.
-      for (const id of ids)
-        await scheduleTask(app, catchUpTask, { forge: name, id }, atStart || !known.has(id) ? now : next)
+      for (const id of ids) {
+        const repo = { forge: name, id }
+        const due = atStart || !known.has(id) ? now : nextCatchUp(app, now, await isInUse(app, repo))
+        await scheduleTask(app, catchUpTask, repo, due)
+      }
     })
   },
 }
@@ -66,14 +84,25 @@ export const catchUpTask: TaskDefinition<RepoRef> = {
   async run(app, repo) {
     const listed = (await app.store.get<RepositoriesDocument>(keys.repositories(repo.forge)))?.value.ids
     if (!app.forges.has(repo.forge) || listed?.includes(repo.id) !== true) return
-    await scheduleTask(app, catchUpTask, repo, after(await app.store.now(), intervalMs(app)))
+    const inUse = await isInUse(app, repo)
+    await scheduleTask(app, catchUpTask, repo, nextCatchUp(app, await app.store.now(), inUse))
     await guarded(app, `repository ${repo.id}`, async () => {
       const info = await forgeOf(app, repo).repository(repo)
+      if (!inUse && !(await detectUse(app, info, await newestPullRequests(app, info)))) return
       await recordRepository(app, info)
       for (const find of [findChangedPullRequests, findMissedMerges, findMissedCommands, findMovedBranch])
         await guarded(app, info.fullName, () => find(app, info))
     })
   },
+}
+
+function nextCatchUp(app: App, now: string, inUse: boolean): string {
+  return after(now, intervalMs(app) * (inUse ? 1 : UNUSED_FACTOR))
+}
+
+async function newestPullRequests(app: App, info: RepoInfo): Promise<readonly PullRequest[]> {
+  const own = (await forgeOf(app, info).openPullRequests(info)).filter(({ fork }) => !fork)
+  return own.toSorted((a, b) => b.number - a.number).slice(0, MAX_UNUSED_PULLS)
 }
 
 /** Records when the app's own token expires, for the key table. */

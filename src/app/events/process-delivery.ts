@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import type { Instant } from '../../core/model/facts.ts'
 import type { ForgeEvent, RepoRef } from '../../ports/forge.ts'
-import { after, type App } from '../app.ts'
+import { after, type App, forgeOf } from '../app.ts'
 import { syncDefaultBranch } from '../sync/sync-default-branch.ts'
 import { listAll, updateDocument } from '../state/update-document.ts'
 import { type DeliveryDocument, type InboxDocument, keys, type PullRequestDocument } from '../state/documents.ts'
@@ -10,6 +10,7 @@ import { planMergeQueueCommit, replanMergeQueueCommit } from '../pull-requests/p
 import { abandonMergeQueueCommit, abandonPlan } from '../pull-requests/abandon-plan.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
 import { abandonCommand, runCommand } from '../commands/run-command.ts'
+import { detectUse, isInUse } from './repositories-in-use.ts'
 
 /** How long a processed delivery is stored. Users can redeliver for three days on GitHub and seven on GitLab. */
 const DELIVERY_RETENTION_MS = 8 * 24 * 3_600_000
@@ -24,19 +25,30 @@ export const deliveryTask: TaskDefinition<string> = {
       current?.attempts === 0 ? { ...current, attempts: 1 } : undefined,
     )
     if (!document) return
-    await handleEvent(app, document.value.event, document.value.receivedAt)
+    const { event, receivedAt } = document.value
+    if ((await isInUse(app, event.repo)) || (await startsUse(app, event))) await handleEvent(app, event, receivedAt)
     await closeDelivery(app, key, 'processed')
   },
   async giveUp(app, key, reason) {
     const event = (await app.store.get<InboxDocument>(key))?.value.event
     try {
-      if (event?.kind === 'pull-changed') await abandonPlan(app, event.repo, event.number, reason)
-      if (event?.kind === 'merge-queued') await abandonMergeQueueCommit(app, event.repo, event.commit, reason)
-      if (event?.kind === 'comment-added') await abandonCommand(app, event.repo, event.number, event.commentId)
+      if (event === undefined || !(await isInUse(app, event.repo))) return
+      if (event.kind === 'pull-changed') await abandonPlan(app, event.repo, event.number, reason)
+      if (event.kind === 'merge-queued') await abandonMergeQueueCommit(app, event.repo, event.commit, reason)
+      if (event.kind === 'comment-added') await abandonCommand(app, event.repo, event.number, event.commentId)
     } finally {
       await closeDelivery(app, key, 'given-up')
     }
   },
+}
+
+/** True if the event brings the first of Slipway's files to a repository. */
+async function startsUse(app: App, event: ForgeEvent): Promise<boolean> {
+  const forge = forgeOf(app, event.repo)
+  const info = await forge.repository(event.repo)
+  if (event.kind === 'branch-pushed') return event.branch === info.defaultBranch && detectUse(app, info, [])
+  const pull = 'number' in event ? await forge.pullRequest(event.repo, event.number) : undefined
+  return detectUse(app, info, pull?.state === 'open' ? [pull] : [])
 }
 
 async function closeDelivery(app: App, key: string, outcome: DeliveryDocument['outcome']): Promise<void> {

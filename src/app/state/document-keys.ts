@@ -16,6 +16,7 @@ export const keys = {
   inbox: (forge: ForgeName, delivery: string) => `inbox/${forge}/${segment(delivery)}`,
   inboxOf: (forge: ForgeName) => `inbox/${forge}/`,
   repositories: (forge: ForgeName) => `repositories/${forge}`,
+  inUse: (repo: RepoRef) => `in-use/${of(repo)}`,
   delivery: (forge: ForgeName, delivery: string) => `delivery/${forge}/${segment(delivery)}`,
   command: (repo: RepoRef, number: number, comment: string) => `command/${of(repo)}/${number}/${segment(comment)}`,
   listed: (repo: RepoRef, number: number, topic: Topic) => `listed/${of(repo)}/${number}/${topic}`,

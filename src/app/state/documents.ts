@@ -502,6 +502,7 @@ export const DOCUMENT_SCHEMAS: ReadonlyMap<string, z.ZodType> = new Map(
     runner: RunnerDocument,
     'repository-runner': RepositoryRunnerDocument,
     repositories: RepositoriesDocument,
+    'in-use': TimestampDocument,
     'job-states': TextByName,
     nonce: TimestampDocument,
     notification: NotificationDocument,

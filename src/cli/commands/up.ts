@@ -1,4 +1,4 @@
-import { fileKeystore, lockRunner, runEmbeddedRunner, type RunnerConfig } from '../../../runner/index.ts'
+import { fileKeystore, listsRepository, lockRunner, runEmbeddedRunner, type RunnerConfig } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
 import type { CommandSpec } from '../command.ts'
@@ -26,7 +26,7 @@ export const up: CommandSpec<unknown> = {
     const log = serviceLog(terminal, globals.json, secretsOf(config))
     // Reading this installs the signal handlers. Do it before starting, so that a signal shuts down gracefully.
     const { interrupted } = terminal
-    await using app = await serveEmbedded(config, log)
+    await using app = await serveEmbedded({ ...config, serves: (repo) => listsRepository(runner, keys, repo) }, log)
     const tokenFile = environment['SLIPWAY_DASHBOARD_TOKEN_FILE']
     log.info(`the dashboard is at ${app.url}${tokenFile === undefined ? '' : ` and its token is in ${tokenFile}`}`)
     await runEmbeddedRunner(app, runner, keys, log, interrupted, () => requireRunnerConfig(root, globals, terminal))

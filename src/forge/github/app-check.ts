@@ -1,6 +1,6 @@
 import type { Finding } from '../../core/model/finding.ts'
 import { withRetry } from '../forge-problem.ts'
-import { githubClient, type GithubConfig } from './client.ts'
+import { githubClient, type GithubClient, type GithubConfig, installationRepositories } from './client.ts'
 
 const LEVELS: readonly unknown[] = ['read', 'write', 'admin']
 
@@ -50,9 +50,9 @@ export async function checkGithubApp(config: GithubConfig, deployKeys?: 'manual'
     return [
       problem('is not installed on any account', 'Install it on the repository with "Install App" in its settings.'),
     ]
-  return installations.map((installation): Finding => {
-    const { account, html_url: url, id, suspended_at: suspendedAt } = installation
-    const name = account !== null && 'login' in account ? account.login : `#${id}`
+  const findings = installations.map((installation): Finding => {
+    const { html_url: url, suspended_at: suspendedAt } = installation
+    const name = accountName(installation)
     if (typeof suspendedAt === 'string')
       return { ...problem(`the installation on ${name} is suspended`, `Unsuspend it at ${url}`), state: 'warning' }
     const pending = missingGrants(installation, deployKeys, events)
@@ -72,6 +72,29 @@ export async function checkGithubApp(config: GithubConfig, deployKeys?: 'manual'
           what: `the installation on ${name} has the required permissions and events`,
         }
   })
+  for (const installation of installations) findings.push(...(await scopeFindings(client, installation)))
+  return findings
+}
+
+interface Installation {
+  readonly id: number
+  readonly account: { readonly login: string } | { readonly slug: string } | null
+  readonly html_url: string
+  readonly repository_selection: string
+  readonly suspended_at: string | null
+}
+
+function accountName({ account, id }: Installation): string {
+  return account !== null && 'login' in account ? account.login : `#${id}`
+}
+
+/** GitHub preselects "All repositories" on the installation page. */
+async function scopeFindings(client: GithubClient, installation: Installation): Promise<readonly Finding[]> {
+  if (installation.repository_selection !== 'all' || typeof installation.suspended_at === 'string') return []
+  const { length } = await withRetry(() => installationRepositories(client, installation.id))
+  if (length <= 1) return []
+  const what = `is installed on all ${length} repositories of ${accountName(installation)}, so its key can write to each of them`
+  return [{ ...problem(what, `Choose "Only select repositories" at ${installation.html_url}`), state: 'warning' }]
 }
 
 function missingGrants(

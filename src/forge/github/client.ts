@@ -160,7 +160,7 @@ interface ListedRepository {
   readonly archived: boolean
 }
 
-async function installationRepositories(
+export async function installationRepositories(
   client: GithubClient,
   installation: number,
 ): Promise<readonly ListedRepository[]> {

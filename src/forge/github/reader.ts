@@ -112,7 +112,7 @@ export function githubReader(client: GithubClient): ForgeReader {
     name: 'github',
     async repositories() {
       const listed = await withRetry(() => discoverRepositories(client))
-      return Promise.all(listed.map((repository) => repoInfo(repository)))
+      return Promise.all(listed.filter(({ archived }) => !archived).map((repository) => repoInfo(repository)))
     },
     async repository(repo) {
       const { data } = await read(repo, 'reading the repository', ({ octokit, owner, repo: name }) =>

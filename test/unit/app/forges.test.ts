@@ -141,7 +141,7 @@ describe.each([
     await using sim = await start()
     await sim.createUser('ada')
     await sim.createUser('rob')
-    await sim.createRepo(FULL, { 'README.md': '# lab\n' })
+    await sim.createRepo(FULL, { 'slipway.policy.yaml': 'apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec: {}\n' })
     await sim.grant(FULL, 'ada', 'admin')
     const { serving, lines } = await started(sim)
     const canary = 'canary-77f2'

@@ -47,6 +47,8 @@ export async function harness(
     readonly forge?: FakeForge
     readonly settings?: Partial<Settings>
     readonly destinations?: App['destinations']
+    /** The app has access to the repository, but nothing has told it to serve it. */
+    readonly unnamed?: true
   } = {},
 ): Promise<Harness> {
   let now = START
@@ -84,7 +86,7 @@ export async function harness(
     },
     log: { info: log('info'), warn: log('warn'), error: log('error') },
     signer: await signerFrom(await newSigningKey()),
-    settings: { publicUrl: 'https://slipway.test', docsUrl: 'https://docs.test', ...options.settings },
+    settings: { publicUrl: 'https://slipway.test', docsUrl: 'https://docs.test', ...(!options.unnamed && { serves: () => true }), ...options.settings },
   }
   const deliver: Harness['deliver'] = async (hint, delivery) => {
     deliveries += 1

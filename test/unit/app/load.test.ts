@@ -12,7 +12,7 @@ import { jobOf, merged, openAndPlan } from './scenario.ts'
 const MINUTE_MS = 60_000
 
 /** A harness whose store counts what it reads and writes. */
-async function metered() {
+async function metered(options = {}) {
   const usage = { rows: 0, reads: [] as string[], characters: 0 }
   const expiring = new Set<string>()
   const meter = (store: Store): Store => ({
@@ -43,7 +43,7 @@ async function metered() {
       return store.delete(key, expected)
     },
   })
-  const h = await harness({ store: (now) => meter(memoryStore(now)) })
+  const h = await harness({ ...options, store: (now) => meter(memoryStore(now)) })
   const measure = async (work: () => Promise<unknown>): Promise<typeof usage> => {
     Object.assign(usage, { rows: 0, reads: [], characters: 0 })
     await work()
@@ -53,9 +53,9 @@ async function metered() {
 }
 
 /** Polls at the interval that the app requests, and uploads facts on request. */
-async function pollFor(h: Harness, runner: FakeRunner, ms: number): Promise<void> {
+async function pollFor(h: Harness, runner: FakeRunner, ms: number, request = {}): Promise<void> {
   for (const end = h.app.clock.now() + ms; h.app.clock.now() < end;) {
-    const { body } = await runner.poll()
+    const { body } = await runner.poll(request)
     if (body.factsWanted.length > 0) await runner.facts(emptyFacts('home', runner.name, await h.store.now()))
     await h.wait(body.paceMs)
   }
@@ -93,6 +93,32 @@ test('a day with ten pull requests writes at most 40,000 rows', { timeout: 120_0
   const busy = await measure(() => pullRequestAndRun(h, runner, ['w-1', 'w-2']))
   const idle = await measure(() => pollFor(h, runner, 20 * MINUTE_MS))
   expect(10 * busy.rows + 60 * idle.rows).toBeLessThanOrEqual(40_000)
+})
+
+test.each([
+  ['was stopped', { idle: false }],
+  ['lacks the facts of the plan', { facts: {} }],
+])('a job that waits all day for a runner that %s writes at most 40,000 rows', async (_, request) => {
+  const { h, measure } = await metered()
+  const runner = await enrolled(h)
+  await h.restart()
+  await merged(h)
+  await runner.poll({ idle: false })
+  await runner.facts(emptyFacts('home', runner.name, await h.store.now()))
+  await pollFor(h, runner, 6 * MINUTE_MS, request)
+  const { rows } = await measure(() => pollFor(h, runner, 10 * MINUTE_MS, request))
+  expect(await jobOf(h)).toMatchObject({ state: 'queued' })
+  expect(144 * rows).toBeLessThanOrEqual(40_000)
+})
+
+test('a repository that is not in use adds at most 100 rows a day', async () => {
+  const rowsInSixHours = async (listed: boolean): Promise<number> => {
+    const { h, measure } = await metered({ unnamed: true })
+    if (!listed) h.forge.repositories = async () => []
+    await h.restart()
+    return (await measure(() => h.wait(361 * MINUTE_MS))).rows
+  }
+  expect(4 * ((await rowsInSixHours(true)) - (await rowsInSixHours(false)))).toBeLessThanOrEqual(100)
 })
 
 test('an idle app reads no cluster and no job', async () => {

@@ -139,3 +139,15 @@ test('with manual deploy keys, Administration is not required and having it is a
   expect(await checkGithubApp(config, 'manual')).toMatchObject([{ state: 'fine' }])
   expect(await checkGithubApp(config)).toMatchObject([{ state: 'problem' }])
 })
+
+test('warns of an installation on all repositories, and lists no archived one', async () => {
+  await using sim = await simGithub()
+  const { config, forge } = await connect(sim)
+  await sim.createRepo(`${OWNER}/blog`, FILES)
+  await sim.archive(`${OWNER}/blog`)
+  expect(await checkGithubApp(config)).toMatchObject([
+    { state: 'fine' },
+    { state: 'warning', what: expect.stringContaining('all 2 repositories') },
+  ])
+  expect(await forge.repositories()).toMatchObject([{ fullName: FULL }])
+})

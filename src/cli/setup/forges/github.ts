@@ -72,6 +72,9 @@ async function connectGithub(
       retry: 'later',
     })
   dialog.done(`GitHub App ${slug} is installed on ${target.origin.path}`)
+  // For `slipway up`, doctor reports these at the end of the setup.
+  if (target.publicUrl === undefined) return
+  for (const { state, what, remedy } of findings) if (state === 'warning') dialog.warn(`GitHub App ${slug}: ${what}. ${remedy ?? ''}`)
 }
 
 async function createApp(
@@ -116,7 +119,7 @@ async function createApp(
     },
   })
   dialog.info(
-    `Open this link and click "Create GitHub App", then "Install".\nFrom another machine, first run: ssh -L ${page.port}:127.0.0.1:${page.port} THIS_HOST`,
+    `Open this link and click "Create GitHub App", then "Only select repositories" and "Install".\nFrom another machine, first run: ssh -L ${page.port}:127.0.0.1:${page.port} THIS_HOST`,
   )
   dialog.verbatim(page.url)
   if (!(await Promise.race([page.created.then(() => true), sleep(BROWSER_TIMEOUT_MS, false, { ref: false })])))
