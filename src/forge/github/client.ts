@@ -88,7 +88,14 @@ export function githubClient(config: GithubConfig): GithubClient {
     config,
     asApp: async () => (appOctokit ??= connect({})),
     async installation(id) {
-      const octokit = installations.get(id) ?? connect({ installationId: id })
+      const known = installations.get(id)
+      if (known !== undefined) return known
+      const octokit = connect({ installationId: id })
+      // A client would keep a revoked token until it expires, for up to an hour.
+      octokit.hook.error('request', (error) => {
+        if (failureOf(error).status === 401 && installations.get(id) === octokit) installations.delete(id)
+        throw error
+      })
       installations.set(id, octokit)
       return octokit
     },

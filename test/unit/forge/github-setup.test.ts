@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { simGithub, type SimGithub } from '../../../sim/github/server.ts'
 import type { Grants, Level } from '../../../sim/github/world.ts'
 import { checkGithubApp } from '../../../src/forge/github/app-check.ts'
@@ -150,4 +150,15 @@ test('warns of an installation on all repositories, and lists no archived one', 
     { state: 'warning', what: expect.stringContaining('all 2 repositories') },
   ])
   expect(await forge.repositories()).toMatchObject([{ fullName: FULL }])
+})
+
+test('gets a new installation token after GitHub has rejected the cached one', async () => {
+  await using sim = await simGithub()
+  const { forge, repo } = await connect(sim)
+  await sim.expireTokens()
+  // Octokit retries a token that is less than five seconds old.
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 10_000 })
+  onTestFinished(() => void vi.useRealTimers())
+  await expect(forge.repository(repo)).rejects.toMatchObject({ code: 'forge.unauthorized', retry: 'later' })
+  expect(await forge.repository(repo)).toMatchObject({ fullName: FULL })
 })
