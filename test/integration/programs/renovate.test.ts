@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -76,4 +76,19 @@ test("Renovate's validator accepts the configuration of this repository", { time
     encoding: 'utf8',
   })
   expect({ status, stdout }).toMatchObject({ status: 0, stdout: expect.stringContaining('.github/renovate.json') })
+})
+
+test("Renovate ignores the commits of Slipway's bot on each forge, and not those of people", async () => {
+  const { matchRegexOrGlobList } = (await import(join(realpathSync(program('renovate')), '../util/string-match.js'))) as {
+    matchRegexOrGlobList: (text: string, patterns: readonly string[]) => boolean
+  }
+  const { gitIgnoredAuthors } = JSON.parse(PRESET) as { gitIgnoredAuthors: string[] }
+  const bots = [
+    '1234+slipway-ada-homelab[bot]@users.noreply.github.com',
+    'project_42_bot_0123abcd@noreply.gitlab.com',
+    'service_account_group_7_0123abcd@noreply.gitlab.com',
+    'slipway@noreply.git.example',
+  ]
+  const people = ['1234+ada@users.noreply.github.com', 'ada@slipway.example']
+  expect([...bots, ...people].filter((address) => matchRegexOrGlobList(address, gitIgnoredAuthors))).toEqual(bots)
 })
