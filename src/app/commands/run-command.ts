@@ -38,7 +38,8 @@ export async function runCommand(
   const user = await forge.permission(repo, comment.author)
   if (!mayCommand(user)) {
     // Do not reply, so that unauthorized users cannot make the app post comments.
-    app.log.info('ignored a command from a user without write permission', {
+    const from = user.bot ? "a bot or from the user of the app's own token" : 'a user without write permission'
+    app.log.info(`ignored a command from ${from}`, {
       repo: repo.id,
       number,
       permission: user.level,

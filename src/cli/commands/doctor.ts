@@ -19,7 +19,7 @@ export const doctor: CommandSpec<{ readonly skipApp?: boolean }> = {
   argumentText: 'Cluster names (default: all clusters in the repository)',
   options: [['--skip-app', 'Do not contact the app, for example before it is deployed']],
   details:
-    'Checks the required binaries, `runner.yaml`, the Git remote, the app, each Proxmox connection with its token privileges and storages, SSH access to existing hosts, clock skew, whether backups are copied off this machine, and whether the VMs fit the free memory and storage. For a cluster that was created from this machine it also checks the nodes, the tailnet, services, ports between nodes, certificates, GitOps sync, SOPS decryption and GPUs. With the settings of `slipway up`, or those of `slipway serve` in the environment, it also checks the permissions and events of the GitHub App, or the token, SSH host key and branch protection on Gitea.',
+    'Checks the required binaries, `runner.yaml`, the Git remote, the app, each Proxmox connection with its token privileges and storages, SSH access to existing hosts, clock skew, whether backups are copied off this machine, and whether the VMs fit the free memory and storage. For a cluster that was created from this machine it also checks the nodes, the tailnet, services, ports between nodes, certificates, GitOps sync, SOPS decryption and GPUs. With the settings of `slipway up`, or those of `slipway serve` in the environment, it also checks the permissions and events of the GitHub App, the GitLab token, or the token, SSH host key and branch protection on Gitea.',
   output:
     "{ findings: { about: string, state: 'fine' | 'warning' | 'problem' | 'not-looked-at', what: string, remedy?: string }[] }",
   exits: { 0: 'no problems found', 1: 'problems found' },
@@ -62,7 +62,7 @@ export const doctor: CommandSpec<{ readonly skipApp?: boolean }> = {
     show(settings)
     show(clusters)
     show(remote)
-    show(await forgeFindings(terminal.environment, config, workspace.copy.origin))
+    show(await forgeFindings(terminal.environment, config, workspace.copy))
     if (config?.app !== undefined && options.skipApp !== true)
       show(await runCheck('app', () => appFindings(config?.app ?? '')))
     if (config !== undefined) for (const spec of specs) await checkMachines(spec, config, show)

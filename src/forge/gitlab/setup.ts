@@ -6,6 +6,12 @@ const ROLES = { Developer: 30, Maintainer: 40 } as const
 
 const Member = z.object({ access_level: z.int() })
 const Token = z.object({ scopes: z.array(z.string()) })
+const User = z.object({
+  username: z.string(),
+  bot: z.boolean().nullish(),
+  email: z.string().nullish(),
+  commit_email: z.string().nullish(),
+})
 const Hook = z.object({ id: z.int(), url: z.string() })
 
 interface ProjectAccess {
@@ -16,12 +22,14 @@ interface ProjectAccess {
 }
 
 /**
- * Checks the token's scope and its role on the project, and returns its user.
+ * Checks the token's scope, its role on the project and that it is not the caller's own, and returns its user.
+ * @param ownEmail - The address with which the caller commits.
  * @throws Problem `setup.gitlab-token`
  */
 export async function checkGitlabToken(
   { url, token, project }: ProjectAccess,
   role: keyof typeof ROLES,
+  ownEmail: string | undefined,
 ): Promise<string> {
   const client = gitlabClient({ url, token, webhookSecrets: [] })
   const { api } = client
@@ -29,7 +37,7 @@ export async function checkGitlabToken(
     new Problem({
       code: 'setup.gitlab-token',
       what: `the GitLab token ${what}`,
-      remedy: `Create one with the scope "api" and the role ${role} at ${url}/${project}/-/settings/access_tokens`,
+      remedy: `Use the token of a service account, or a project access token from ${url}/${project}/-/settings/access_tokens, with the scope "api" and the role ${role}`,
       retry: 'never',
     })
   const { scopes } = await client
@@ -39,7 +47,13 @@ export async function checkGitlabToken(
     })
   if (!scopes.includes('api')) throw rejected('lacks the scope "api"')
   if ((await accessLevel(client, project)) < ROLES[role]) throw rejected(`lacks the role ${role} on ${project}`)
-  return (await client.self()).username
+  const user = await client.request("reading the token's user", User, () => api.Users.showCurrentUser())
+  const isSame = (one: string | null | undefined, other: string | undefined): boolean =>
+    other !== undefined && one?.toLowerCase() === other.toLowerCase()
+  const ownsProject = isSame(user.username, project.split('/')[0])
+  if (user.bot !== true && (ownsProject || isSame(user.email, ownEmail) || isSame(user.commit_email, ownEmail)))
+    throw rejected(`belongs to your own account, ${user.username}, and Slipway ignores the commands of its token's user`)
+  return user.username
 }
 
 /** Creates the project's webhook unless one has this URL. That needs the Maintainer role. */

@@ -191,6 +191,26 @@ test('for a container on GitLab, setup creates one webhook with the stored secre
   expect(place.read('slipway.policy.yaml')).toContain('approvals: 2')
 })
 
+test("setup and doctor reject the user's own GitLab token", async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  const { token } = await forge.createUser('grace')
+  await forge.grant('house/homelab', 'grace', 'admin')
+  const response = await fetch(`${new URL(forge.apiUrl).origin}/api/v4/user`, { headers: { 'private-token': token } })
+  const { email } = (await response.json()) as { email: string }
+  const environment = { SLIPWAY_GITLAB_TOKEN: token }
+  const own = { what: expect.stringContaining('your own account, grace') }
+  place.git('config', 'user.email', email)
+  expect(await place.problem([], { environment })).toMatchObject({ code: 'setup.gitlab-token', ...own })
+
+  // As a separate account it is accepted.
+  place.git('config', 'user.email', 'ada@example.org')
+  expect(await place.setup(['--maintainers', 'one', ...proxmox()], { environment })).toMatchObject({ status: 0 })
+  place.git('config', 'user.email', email)
+  const { json } = await slipway(place.folder, ['doctor', '--json'])
+  expect(json[0]?.['findings']).toContainEqual(expect.objectContaining({ about: 'GitLab', state: 'problem', ...own }))
+})
+
 test('a GitLab Developer token is enough only with manual deploy keys', async () => {
   await using forge = await simGitlab()
   using place = await site(forge)

@@ -1,10 +1,12 @@
 import { Problem } from '../../../core/model/problem.ts'
 import { knownHostsSetting } from '../../../entry/forges/definition.ts'
 import { checkGitlabToken, ensureGitlabWebhook } from '../../../forge/gitlab/setup.ts'
+import { gitLine } from '../../../forge/local/git.ts'
 import { knownHosts } from '../../../forge/local/known-hosts.ts'
 import type { Call } from '../../call.ts'
 import { resolvePath } from '../../resolve-path.ts'
 import { newToken } from '../../session/up-settings.ts'
+import { resolveWorkingDirectory } from '../../workspace/clusters.ts'
 import type { AppSettings } from '../app-settings.ts'
 import type { Dialog } from '../dialog.ts'
 import type { ForgeSetup, ForgeTarget } from './definition.ts'
@@ -42,7 +44,7 @@ async function connectGitlab(
   let token = stored
   if (token === undefined) {
     dialog.info(
-      `Slipway needs a token with the scope "api" and the role ${role}. Create one at\n${url}/${project}/-/settings/access_tokens\nor on a separate account. With a token of your own, Slipway would ignore your comments.`,
+      `Slipway needs a token with the scope "api" and the role ${role}. Create one for a service account, or at\n${url}/${project}/-/settings/access_tokens\nwhich gitlab.com Free lacks. With a token of your own, Slipway would ignore your comments.`,
     )
     token = await dialog.secret({
       message: 'Paste the GitLab token',
@@ -52,8 +54,9 @@ async function connectGitlab(
       validate: (text) => (/^[\w.-]{8,}$/.test(text) ? undefined : 'must be an access token, such as glpat-…'),
     })
   }
+  const ownEmail = await gitLine(resolveWorkingDirectory(globals, terminal), 'config', 'user.email')
   const access = { url, token, project }
-  const user = await checkGitlabToken(access, role).catch((error: unknown) => {
+  const user = await checkGitlabToken(access, role, ownEmail).catch((error: unknown) => {
     if (stored === undefined || !(error instanceof Problem) || error.code !== 'setup.gitlab-token') throw error
     throw new Problem({
       ...error.toJSON(),

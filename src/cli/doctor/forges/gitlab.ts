@@ -1,0 +1,20 @@
+import type { Finding } from '../../../core/model/finding.ts'
+import type { AppConfig } from '../../../entry/config.ts'
+import { checkGitlabToken } from '../../../forge/gitlab/setup.ts'
+import { gitLine } from '../../../forge/local/git.ts'
+import type { WorkingCopy } from '../../../forge/local/working-copy.ts'
+
+const about = 'GitLab'
+
+/** Checks the token for the project of this clone. */
+export async function gitlabFindings(
+  { gitlab, deployKeys }: AppConfig,
+  { root, origin }: WorkingCopy,
+): Promise<readonly Finding[]> {
+  if (gitlab === undefined) return []
+  if (origin === undefined || (origin.forge ?? 'gitlab') !== 'gitlab')
+    return [{ about, state: 'not-looked-at', what: 'the remote "origin" is not on GitLab' }]
+  const role = deployKeys === 'manual' ? 'Developer' : 'Maintainer'
+  const user = await checkGitlabToken({ ...gitlab, project: origin.path }, role, await gitLine(root, 'config', 'user.email'))
+  return [{ about, state: 'fine', what: `the token of ${user} has the role ${role} on ${origin.path}` }]
+}
