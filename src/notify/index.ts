@@ -17,6 +17,10 @@ export interface NotifyConfig {
 const TIMEOUT_MS = 10_000
 const MAX_RETRY_AFTER_SECONDS = 3_600
 
+/** @see https://github.com/binwiederhier/ntfy/issues/1963 */
+const NTFY_LIMIT_REMEDY =
+  'ntfy.sh limits free use by IP address, and Cloudflare Workers share their addresses. On Workers, use a paid plan with SLIPWAY_NOTIFY_NTFY_TOKEN, your own ntfy server or another destination. The notification is retried for three days.'
+
 /** The destinations that the settings name. */
 export function destinationsFrom(config: NotifyConfig, clock: Pick<Clock, 'now'>): readonly Destination[] {
   const { ntfyUrl, ntfyToken, slackUrl, discordUrl, webhookUrl, webhookSecret } = config
@@ -56,7 +60,8 @@ async function post(name: string, { url, body, headers }: NotifyRequest): Promis
   })
   await response.body?.cancel()
   if (response.ok) return
-  const fields = failure(`HTTP ${response.status}`)
+  const isSharedLimit = name === 'ntfy' && response.status === 429
+  const fields = { ...failure(`HTTP ${response.status}`), ...(isSharedLimit && { remedy: NTFY_LIMIT_REMEDY }) }
   const seconds = Number(response.headers.get('retry-after'))
   if (response.status === 429 && seconds > 0)
     throw new DeferredProblem(fields, Math.ceil(Math.min(seconds, MAX_RETRY_AFTER_SECONDS) * 1_000))
