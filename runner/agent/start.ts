@@ -37,7 +37,8 @@ export async function startRunner(
   await runAgent({ config, read }, keys, log, signal)
 }
 
-function readEnrolment(keys: Keystore): { readonly identity: RunnerIdentity; readonly signingKey: string } {
+/** @throws Problem `runner.not-enrolled` */
+export function readEnrolment(keys: Keystore): { readonly identity: RunnerIdentity; readonly signingKey: string } {
   const identity = readIdentity(keys)
   const signingKey = keys.read(SIGNING_KEY_FILE)
   if (identity === undefined || signingKey === undefined)

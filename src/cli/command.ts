@@ -100,6 +100,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   backup: 'Create, inspect and restore encrypted cluster backups',
   volumes: 'List, restore and purge the volumes of deleted claims',
   runner: 'Manage runners, the agents that apply plans on your network',
+  service: 'Run Slipway as a systemd service',
   worker: 'Run the app on Cloudflare Workers',
   database: "Manage the app's database",
   token: 'Manage one-time tokens for runner enrolment',

@@ -44,8 +44,8 @@ export function completion(commands: readonly CommandEntry[]): CommandSpec<{ rea
 }
 
 async function clusterNames(directory: string): Promise<readonly string[]> {
-  const { root } = await findRepositoryRoot(directory)
   try {
+    const { root } = await findRepositoryRoot(directory)
     return readdirSync(join(root, 'clusters'), { withFileTypes: true })
       .filter((entry) => entry.isDirectory() && CLUSTER_NAME.test(entry.name))
       .map(({ name }) => name)

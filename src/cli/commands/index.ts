@@ -248,6 +248,11 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./up.ts')).up,
   },
   {
+    name: 'service install',
+    summary: 'Write and enable a systemd unit for `up` or the runner',
+    load: async () => (await import('./service/install.ts')).serviceInstall,
+  },
+  {
     name: 'serve',
     summary: 'Run the app, which handles webhooks, plans pull requests and queues jobs',
     load: async () => (await import('./serve.ts')).serve,

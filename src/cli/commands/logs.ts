@@ -10,10 +10,9 @@ import {
 } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { visible } from '../../core/report/escape.ts'
-import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
 import { ADMIN_API_OPTIONS, type AdminOptions, adminUrl, callAdmin } from '../session/admin.ts'
 import { withUpSettings } from '../session/up-settings.ts'
-import { resolveWorkingDirectory } from '../workspace/clusters.ts'
+import { findConfigRoot } from '../workspace/clusters.ts'
 import type { Call } from '../call.ts'
 import type { CommandSpec } from '../command.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
@@ -43,7 +42,7 @@ export const logs: CommandSpec<LogsOptions> = {
     const { options, args, globals, terminal } = call
     const remote = options.list !== true && adminUrl(options, terminal) !== undefined
     if (options.database !== undefined || remote) return fromApp(call)
-    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+    const root = await findConfigRoot(globals, terminal)
     const keys = fileKeystore((await requireRunnerConfig(root, globals, terminal)).state)
     return options.list === true ? list(keys, call) : show(keys, args[0] ?? (await runsOf(keys))[0]?.job, call)
   },

@@ -1,10 +1,8 @@
-import { fileKeystore, listsRepository, lockRunner, runEmbeddedRunner, type RunnerConfig } from '../../../runner/index.ts'
-import { Problem } from '../../core/model/problem.ts'
-import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
+import { fileKeystore, listsRepository, lockRunner, runEmbeddedRunner } from '../../../runner/index.ts'
 import type { CommandSpec } from '../command.ts'
 import { serviceLog } from '../output/service-log.ts'
-import { createUpSecrets, UP_FILES, upEnvironment } from '../session/up-settings.ts'
-import { resolveWorkingDirectory } from '../workspace/clusters.ts'
+import { assertHasRepositories, createUpSecrets, UP_FILES, upEnvironment } from '../session/up-settings.ts'
+import { findConfigRoot } from '../workspace/clusters.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
 
 export const up: CommandSpec<unknown> = {
@@ -15,7 +13,7 @@ export const up: CommandSpec<unknown> = {
   async run({ globals, terminal }) {
     const { secretsOf } = await import('../../entry/config.ts')
     const { readEmbeddedConfig, serveEmbedded } = await import('../../entry/embedded.ts')
-    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+    const root = await findConfigRoot(globals, terminal)
     const runner = await requireRunnerConfig(root, globals, terminal)
     assertHasRepositories(runner)
     const keys = fileKeystore(runner.state)
@@ -32,15 +30,4 @@ export const up: CommandSpec<unknown> = {
     await runEmbeddedRunner(app, runner, keys, log, interrupted, () => requireRunnerConfig(root, globals, terminal))
     return 0
   },
-}
-
-function assertHasRepositories({ repositories, file }: RunnerConfig): void {
-  if (repositories.length > 0) return
-  throw new Problem({
-    code: 'runner.config',
-    what: 'no repository is configured',
-    where: file,
-    remedy: 'Add `repositories: [OWNER/NAME]`.',
-    retry: 'never',
-  })
 }

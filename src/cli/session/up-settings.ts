@@ -2,14 +2,13 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
-import type { Keystore } from '../../../runner/index.ts'
+import type { Keystore, RunnerConfig } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import { gitLine } from '../../forge/local/git.ts'
-import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
 import { newSigningKey } from '../../secrets/signing.ts'
 import type { Call } from '../call.ts'
 import type { Terminal } from '../output/terminal.ts'
-import { resolveWorkingDirectory } from '../workspace/clusters.ts'
+import { findConfigRoot } from '../workspace/clusters.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
 import { type AdminOptions, hasApp } from './admin.ts'
 
@@ -23,6 +22,18 @@ export const UP_FILES = {
   adminToken: 'app/admin-token',
   dashboardToken: 'app/dashboard-token',
 } as const
+
+/** @throws Problem `runner.config` */
+export function assertHasRepositories({ repositories, file }: RunnerConfig): void {
+  if (repositories.length > 0) return
+  throw new Problem({
+    code: 'runner.config',
+    what: 'no repository is configured',
+    where: file,
+    remedy: 'Add `repositories: [OWNER/NAME]`.',
+    retry: 'never',
+  })
+}
 
 /** Generates the app's own secrets, unless they exist. */
 export async function createUpSecrets(keys: Keystore): Promise<void> {
@@ -89,7 +100,7 @@ export async function readSettingsFile(state: string, name: string): Promise<Env
 export async function withUpSettings<Options extends AdminOptions>(call: Call<Options>): Promise<Call<Options>> {
   const { options, globals, terminal } = call
   if (hasApp(options, terminal)) return call
-  const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+  const root = await findConfigRoot(globals, terminal)
   const config = await findRunnerConfig(root, globals, terminal)
   if (config === undefined || !existsSync(join(config.state, UP_FILES.database))) return call
   return withEnvironment(call, await upEnvironment(config.state, terminal.environment))

@@ -15,7 +15,7 @@ import { collisions, type ClusterText } from '../../core/spec/collisions.ts'
 import { parseClusterSpec } from '../../blueprint/spec.ts'
 import { localForge, LOCAL } from '../../forge/local/index.ts'
 import { gitLine } from '../../forge/local/git.ts'
-import { openWorkingCopy, pathsOnDisk, readFromDisk, type WorkingCopy } from '../../forge/local/working-copy.ts'
+import { findRepositoryRoot, openWorkingCopy, pathsOnDisk, readFromDisk, type WorkingCopy } from '../../forge/local/working-copy.ts'
 import type { Globals } from '../call.ts'
 import type { Terminal } from '../output/terminal.ts'
 
@@ -88,6 +88,12 @@ export function resolveWorkingDirectory(globals: Globals, terminal: Terminal): s
     remedy: 'Fix the path passed to -C.',
     retry: 'never',
   })
+}
+
+/** Where to look for `runner.yaml`. With `--config` Git is not asked, so the directory may be another user's clone. */
+export async function findConfigRoot(globals: Globals, terminal: Terminal): Promise<string> {
+  const directory = resolveWorkingDirectory(globals, terminal)
+  return globals.config === undefined ? (await findRepositoryRoot(directory)).root : directory
 }
 
 /** The paths of the workspace's files that Git tracks or would add. */

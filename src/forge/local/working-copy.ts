@@ -30,10 +30,23 @@ export interface WorkingCopy {
 /** Common default branch names, tried in this order if `origin/HEAD` is not set. */
 const USUAL_BRANCHES: readonly string[] = ['main', 'master']
 
-/** Finds only the repository root of a directory, with one git command instead of three. */
+/**
+ * Finds only the repository root of a directory, with one git command instead of three.
+ * @throws Problem `git.ownership`
+ */
 export async function findRepositoryRoot(directory: string): Promise<Pick<WorkingCopy, 'root' | 'underGit'>> {
-  const root = await gitLine(directory, 'rev-parse', '--show-toplevel')
-  return root === undefined ? { root: realpathSync(directory), underGit: false } : { root, underGit: true }
+  const result = await git(directory, 'rev-parse', '--show-toplevel')
+  // Git 2.35.2 to 2.37.0 say "unsafe repository".
+  if (!result.ok && /dubious ownership|unsafe repository/.test(result.stderr))
+    throw new Problem({
+      code: 'git.ownership',
+      what: `Git refuses the repository at ${directory}, because it belongs to another user ("dubious ownership")`,
+      remedy:
+        'Run this as the owner, or in a clone of your own. If you trust the owner to run commands as you, add the repository to safe.directory in your Git configuration.',
+      retry: 'never',
+    })
+  const root = result.ok ? result.output.toString().trim() : ''
+  return root === '' ? { root: realpathSync(directory), underGit: false } : { root, underGit: true }
 }
 
 /**

@@ -3,8 +3,7 @@ import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { enroll, fileKeystore, siteKey } from '../../../../runner/index.ts'
 import { Problem } from '../../../core/model/problem.ts'
-import { findRepositoryRoot } from '../../../forge/local/working-copy.ts'
-import { resolveWorkingDirectory } from '../../workspace/clusters.ts'
+import { findConfigRoot } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import type { Terminal } from '../../output/terminal.ts'
@@ -29,7 +28,7 @@ export const runnerEnroll: CommandSpec<EnrollOptions> = {
   output: '{ runner: string, app: string, repositories: string[], publicKey: string }',
   exits: { 0: 'the runner is enrolled', 1: 'error' },
   async run({ options, globals, terminal, invocation, print, json }) {
-    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+    const root = await findConfigRoot(globals, terminal)
     const config = await requireRunnerConfig(root, globals, terminal)
     const app = options.app ?? config.app
     if (app === undefined)

@@ -1,5 +1,4 @@
-import { findRepositoryRoot } from '../../../forge/local/working-copy.ts'
-import { resolveWorkingDirectory } from '../../workspace/clusters.ts'
+import { findConfigRoot } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import { serviceLog } from '../../output/service-log.ts'
@@ -11,7 +10,7 @@ export const runnerStart: CommandSpec<unknown> = {
   output: 'the log, one JSON document per line (also the default without a terminal)',
   exits: { 0: 'stopped by a signal', 1: 'not enrolled, already running, or runner.yaml is invalid' },
   async run({ globals, terminal }) {
-    const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
+    const root = await findConfigRoot(globals, terminal)
     // Git overwrites an ignored file on checkout, so every reload checks again that the file is untracked.
     const read = (): Promise<RunnerConfig> => requireRunnerConfig(root, globals, terminal)
     await startRunner((await read()).file, serviceLog(terminal, globals.json), terminal.interrupted, read)
