@@ -24,10 +24,16 @@ export const up: CommandSpec<unknown> = {
     const log = serviceLog(terminal, globals.json, secretsOf(config))
     // Reading this installs the signal handlers. Do it before starting, so that a signal shuts down gracefully.
     const { interrupted } = terminal
-    await using app = await serveEmbedded({ ...config, serves: (repo) => listsRepository(runner, keys, repo) }, log)
+    let latest = runner
+    await using app = await serveEmbedded({ ...config, serves: (repo) => listsRepository(latest, keys, repo) }, log)
     const tokenFile = environment['SLIPWAY_DASHBOARD_TOKEN_FILE']
     log.info(`the dashboard is at ${app.url}${tokenFile === undefined ? '' : ` and its token is in ${tokenFile}`}`)
-    await runEmbeddedRunner(app, runner, keys, log, interrupted, () => requireRunnerConfig(root, globals, terminal))
+    await runEmbeddedRunner(app, runner, keys, log, interrupted, async () => {
+      latest = await requireRunnerConfig(root, globals, terminal)
+      const added = latest.repositories.filter((name) => !runner.repositories.includes(name))
+      if (added.length > 0) log.warn(`restart slipway up to enrol its runner for ${added.join(', ')}`)
+      return latest
+    })
     return 0
   },
 }
