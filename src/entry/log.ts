@@ -13,7 +13,11 @@ export function jsonLog(write: (line: string) => void, secrets: Iterable<string>
     (message: string, fields: Readonly<Record<string, unknown>> = {}) => {
       const head = { at: new Date().toISOString(), level, message: clean(message).slice(0, TEXT_CHARACTERS) }
       // The head comes first in the line, and no field replaces it.
-      const line = JSON.stringify({ ...head, ...(redactValue(fields, clean) as Readonly<Record<string, unknown>>), ...head })
+      const line = JSON.stringify({
+        ...head,
+        ...(redactValue(fields, clean) as Readonly<Record<string, unknown>>),
+        ...head,
+      })
       write(`${line.length <= LINE_CHARACTERS ? line : shortLine(head, line)}\n`)
     }
   return { info: at('info'), warn: at('warn'), error: at('error') }

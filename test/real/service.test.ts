@@ -47,11 +47,22 @@ test('the installed package runs `up` as a service through a reboot, with the CL
 
   // The lab has no npm registry, so the package is installed here and copied, with Node, to the machine's /usr/local.
   await Promise.all([
-    snapshotRepository(join(home, 'checkout')).then(() => installFromTarball(join(home, 'checkout'), join(home, 'prefix'))),
-    booted().then(() => machine.run('apt-get update -qq && apt-get install -qqy --no-install-recommends git > /dev/null')),
+    snapshotRepository(join(home, 'checkout')).then(() =>
+      installFromTarball(join(home, 'checkout'), join(home, 'prefix')),
+    ),
+    booted().then(() =>
+      machine.run('apt-get update -qq && apt-get install -qqy --no-install-recommends git > /dev/null'),
+    ),
   ])
   copyFileSync(process.execPath, join(home, 'prefix/bin/node'))
-  execFileSync('tar', ['-cf', join(home, 'files/slipway.tar'), '--exclude=node-linux-*', '-C', join(home, 'prefix'), '.'])
+  execFileSync('tar', [
+    '-cf',
+    join(home, 'files/slipway.tar'),
+    '--exclude=node-linux-*',
+    '-C',
+    join(home, 'prefix'),
+    '.',
+  ])
   await machine.run(`/usr/lib/apt/apt-helper -qq download-file ${files.url}/site/slipway.tar /tmp/slipway.tar
 tar -xf /tmp/slipway.tar --no-same-owner -C /usr/local
 cat > /usr/local/share/ca-certificates/lab.crt <<'END'\n${readFileSync(tls.caFile, 'utf8')}\nEND
@@ -66,7 +77,9 @@ update-ca-certificates`)
   }
   /** Runs a script in the clone as an ordinary user with sudo. */
   const shell = async (script: string): Promise<string> => {
-    const output = await machine.run(`sudo -iu admin bash -e 2>&1 <<'SCRIPT'\numask 077; mkdir -p '${CLONE}'; cd '${CLONE}'\n${script}\nSCRIPT`)
+    const output = await machine.run(
+      `sudo -iu admin bash -e 2>&1 <<'SCRIPT'\numask 077; mkdir -p '${CLONE}'; cd '${CLONE}'\n${script}\nSCRIPT`,
+    )
     console.log(`$ ${script}\n${output}`.replaceAll(bot.token, '…'))
     return output
   }
@@ -97,7 +110,9 @@ END`)
     expect(before).toMatch(/^ActiveState=active$/m)
     expect(await shell('slipway runner list')).toMatch(/^up /m)
     await shell('slipway keys status')
-    expect(await shell('slipway --known-hosts ~/.ssh/known_hosts doctor || true')).toMatch(/✔ Gitea: the token of slipway/)
+    expect(await shell('slipway --known-hosts ~/.ssh/known_hosts doctor || true')).toMatch(
+      /✔ Gitea: the token of slipway/,
+    )
     expect(await shell('slipway up 2>&1 || true')).toContain('runner.busy')
     expect(await shell(install)).toContain('(unchanged)')
     expect(await service()).toBe(before)

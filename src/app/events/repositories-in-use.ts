@@ -57,7 +57,9 @@ async function hasSlipwayFiles(app: App, info: RepoInfo, commit: string): Promis
   })
   const policies = yamlNames(POLICY_FILE)
   const { files } = await forge.readBatch(info, commit, [...policies, ...[...listed.keys()].filter(mayBeClusterFile)])
-  return [...files].some(([path, file]) => policies.includes(path) || (file.kind === 'text' && /slipway/i.test(file.text)))
+  return [...files].some(
+    ([path, file]) => policies.includes(path) || (file.kind === 'text' && /slipway/i.test(file.text)),
+  )
 }
 
 /** A misnamed file counts, so that its author learns the right name. */

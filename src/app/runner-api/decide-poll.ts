@@ -76,7 +76,10 @@ export function isRecentlyPlanned({ plannedAt }: OpenPullRequestDocument, now: I
   return after(plannedAt, RECENT_PLAN_MS) > now
 }
 
-function pollIntervalMs({ job, rotation, factsRequests, queuedMs, hasRecentPlan }: PollResult, isCurrent: boolean): number {
+function pollIntervalMs(
+  { job, rotation, factsRequests, queuedMs, hasRecentPlan }: PollResult,
+  isCurrent: boolean,
+): number {
   if (job !== undefined || rotation !== undefined || factsRequests.length > 0 || hasRecentPlan) return BUSY_INTERVAL_MS
   if (queuedMs === undefined || queuedMs < 0 || !isCurrent) return IDLE_INTERVAL_MS
   return Math.min(IDLE_INTERVAL_MS, Math.max(BUSY_INTERVAL_MS, Math.round(queuedMs * WAIT_SHARE)))

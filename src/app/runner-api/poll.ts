@@ -24,12 +24,13 @@ import {
   pollResponse,
   type PollResult,
 } from './decide-poll.ts'
-import { CHECK_CLUSTER } from '../tasks/cluster-tasks.ts'
+import { CHECK_CLUSTER, recheckTime } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
 import { recordCapabilities } from './record-capabilities.ts'
 
 /** Minimum interval between requests for one cluster's facts. Gathering them takes up to a minute. */
 const FACTS_RETRY_MS = 30_000
+const MAX_FACTS_RETRY_MS = 300_000
 
 /** A runner that was silent for this long may have been reported as offline. */
 const ABSENCE_MS = 60_000
@@ -112,13 +113,17 @@ async function pollCluster(
   const facts = (await app.store.get<FactsDocument>(keys.facts(repo, name)))?.value
   const inReview = context.openPullRequests.some(({ clusters }) => clusters.includes(name))
   if (!requiredForClaim && !factsAreOutdated(facts, desired, inReview, now)) return
-  if (await reserveFactsRequest(app, repo, name, now)) {
+  const waitingSince = requiredForClaim && state.jobState === 'queued' ? state.jobSince : undefined
+  if (await reserveFactsRequest(app, keys.factsAsked(repo, name), now, waitingSince)) {
     result.factsRequests.push({ repository: repo.id, cluster: name, commit: desired.commit })
   }
 }
 
-/** Rate-limits requests for facts, so that an unreachable site is not probed on every poll. */
-async function reserveFactsRequest(app: App, repo: RepoRef, cluster: string, now: string): Promise<boolean> {
-  const key = keys.factsAsked(repo, cluster)
-  return (await app.store.put(key, { at: now }, undefined, { expiresAt: after(now, FACTS_RETRY_MS) })) !== undefined
+/**
+ * Rate-limits requests for facts, so that an unreachable site is not probed on every poll.
+ * @param waitingSince - Since when a job has waited for these facts. The longer that lasts, the less often they are requested.
+ */
+async function reserveFactsRequest(app: App, key: string, now: string, waitingSince = now): Promise<boolean> {
+  const expiresAt = [recheckTime(waitingSince, now, FACTS_RETRY_MS), after(now, MAX_FACTS_RETRY_MS)].toSorted()[0]!
+  return (await app.store.put(key, { at: now }, undefined, { expiresAt })) !== undefined
 }

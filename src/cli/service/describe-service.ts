@@ -4,7 +4,13 @@ import { fileKeystore, readEnrolment, type RunnerConfig } from '../../../runner/
 import { Problem } from '../../core/model/problem.ts'
 import type { Call } from '../call.ts'
 import { launcherPath } from '../installation.ts'
-import { assertHasRepositories, createUpSecrets, hasUpSettings, UP_FILES, upEnvironment } from '../session/up-settings.ts'
+import {
+  assertHasRepositories,
+  createUpSecrets,
+  hasUpSettings,
+  UP_FILES,
+  upEnvironment,
+} from '../session/up-settings.ts'
 import { findConfigRoot } from '../workspace/clusters.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import type { Service, ServiceKind } from './unit.ts'
@@ -60,8 +66,12 @@ function shellWarnings({ terminal }: Call<unknown>, kind: ServiceKind, config: R
   const names = Object.keys(terminal.environment).filter((name) => name.startsWith('SLIPWAY_'))
   return [
     ...(kind === 'up' && names.length > 0
-      ? [`The service does not get ${names.join(', ')} from this shell. Its settings are in ${resolve(config.state, UP_FILES.settings)}.`]
+      ? [
+          `The service does not get ${names.join(', ')} from this shell. Its settings are in ${resolve(config.state, UP_FILES.settings)}.`,
+        ]
       : []),
-    ...(config.ssh?.agent ? ['runner.yaml uses an ssh-agent, which the service may not reach, least of all after a reboot.'] : []),
+    ...(config.ssh?.agent
+      ? ['runner.yaml uses an ssh-agent, which the service may not reach, least of all after a reboot.']
+      : []),
   ]
 }

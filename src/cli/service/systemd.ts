@@ -31,7 +31,8 @@ export class Systemd {
     throw new Problem({
       code: 'service.no-systemd',
       what: `cannot reach systemd: ${reason}`,
-      remedy: "Use a machine that boots with systemd, or have your service manager run the unit's ExecStart, which --print shows.",
+      remedy:
+        "Use a machine that boots with systemd, or have your service manager run the unit's ExecStart, which --print shows.",
       retry: 'never',
     })
   }
@@ -66,7 +67,8 @@ export class Systemd {
   }
 
   #asRoot(command: string, ...args: readonly string[]): void {
-    const { status, reason } = process.getuid?.() === 0 ? this.#run(command, ...args) : this.#run('sudo', command, ...args)
+    const { status, reason } =
+      process.getuid?.() === 0 ? this.#run(command, ...args) : this.#run('sudo', command, ...args)
     if (status === 0) return
     throw new Problem({
       code: 'service.command',

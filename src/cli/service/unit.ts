@@ -33,7 +33,15 @@ export const unitHeader = (configFile: string): string => `# Written by \`slipwa
 export function unitText(service: Service): string {
   const { kind, user, program, directory, configFile, state, backupCopies, environment } = service
   const { description, command, conflicts } = SERVICES[kind]
-  for (const text of [user, ...program, directory, configFile, state, backupCopies ?? '', ...Object.values(environment)])
+  for (const text of [
+    user,
+    ...program,
+    directory,
+    configFile,
+    state,
+    backupCopies ?? '',
+    ...Object.values(environment),
+  ])
     assertWritable(text)
   // systemd expands variables in a command's arguments, but not in its path.
   const words = [...program, ...command].map((word, index) => quoted(index === 0 ? word : word.replaceAll('$', '$$$$')))
@@ -96,7 +104,8 @@ SystemCallFilter=@system-service pkey_alloc pkey_free pkey_mprotect
 /** `%` starts a specifier in every setting. */
 const literal = (text: string): string => text.replaceAll('%', '%%')
 
-const quoted = (text: string): string => (/^[\w./=:@+-]+$/.test(text) ? text : `"${literal(text).replaceAll('"', '\\"')}"`)
+const quoted = (text: string): string =>
+  /^[\w./=:@+-]+$/.test(text) ? text : `"${literal(text).replaceAll('"', '\\"')}"`
 
 /** Each setting has its own rules for escapes, and some have none. */
 function assertWritable(text: string): void {

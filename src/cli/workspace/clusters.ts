@@ -15,7 +15,13 @@ import { collisions, type ClusterText } from '../../core/spec/collisions.ts'
 import { parseClusterSpec } from '../../blueprint/spec.ts'
 import { localForge, LOCAL } from '../../forge/local/index.ts'
 import { gitLine } from '../../forge/local/git.ts'
-import { findRepositoryRoot, openWorkingCopy, pathsOnDisk, readFromDisk, type WorkingCopy } from '../../forge/local/working-copy.ts'
+import {
+  findRepositoryRoot,
+  openWorkingCopy,
+  pathsOnDisk,
+  readFromDisk,
+  type WorkingCopy,
+} from '../../forge/local/working-copy.ts'
 import type { Globals } from '../call.ts'
 import type { Terminal } from '../output/terminal.ts'
 

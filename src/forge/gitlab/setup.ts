@@ -52,7 +52,9 @@ export async function checkGitlabToken(
     other !== undefined && one?.toLowerCase() === other.toLowerCase()
   const ownsProject = isSame(user.username, project.split('/')[0])
   if (user.bot !== true && (ownsProject || isSame(user.email, ownEmail) || isSame(user.commit_email, ownEmail)))
-    throw rejected(`belongs to your own account, ${user.username}, and Slipway ignores the commands of its token's user`)
+    throw rejected(
+      `belongs to your own account, ${user.username}, and Slipway ignores the commands of its token's user`,
+    )
   return user.username
 }
 

@@ -79,7 +79,9 @@ test("Renovate's validator accepts the configuration of this repository", { time
 })
 
 test("Renovate ignores the commits of Slipway's bot on each forge, and not those of people", async () => {
-  const { matchRegexOrGlobList } = (await import(join(realpathSync(program('renovate')), '../util/string-match.js'))) as {
+  const { matchRegexOrGlobList } = (await import(
+    join(realpathSync(program('renovate')), '../util/string-match.js')
+  )) as {
     matchRegexOrGlobList: (text: string, patterns: readonly string[]) => boolean
   }
   const { gitIgnoredAuthors } = JSON.parse(PRESET) as { gitIgnoredAuthors: string[] }

@@ -86,7 +86,12 @@ export async function harness(
     },
     log: { info: log('info'), warn: log('warn'), error: log('error') },
     signer: await signerFrom(await newSigningKey()),
-    settings: { publicUrl: 'https://slipway.test', docsUrl: 'https://docs.test', ...(!options.unnamed && { serves: () => true }), ...options.settings },
+    settings: {
+      publicUrl: 'https://slipway.test',
+      docsUrl: 'https://docs.test',
+      ...(!options.unnamed && { serves: () => true }),
+      ...options.settings,
+    },
   }
   const deliver: Harness['deliver'] = async (hint, delivery) => {
     deliveries += 1

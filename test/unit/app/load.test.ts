@@ -105,7 +105,8 @@ test.each([
   await merged(h)
   await runner.poll({ idle: false })
   await runner.facts(emptyFacts('home', runner.name, await h.store.now()))
-  await h.wait(6 * MINUTE_MS)
+  // The backoff has reached its limit by then.
+  await h.wait(20 * MINUTE_MS)
   await pollFor(h, runner, MINUTE_MS, request)
   const { rows } = await measure(() => pollFor(h, runner, 10 * MINUTE_MS, request))
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })

@@ -62,7 +62,9 @@ test('a first cluster that is pushed to the default branch waits for approval', 
 
 test('a repository gets nothing while it is off the list, not even the work that was pending', async () => {
   let listed = true
-  const h = await harness({ settings: { polling: true, serves: ({ fullName }) => listed && fullName === 'ada/homelab' } })
+  const h = await harness({
+    settings: { polling: true, serves: ({ fullName }) => listed && fullName === 'ada/homelab' },
+  })
   await h.restart()
   h.forge.push('main', { [SPEC]: homeSpec() })
   await h.catchUp()

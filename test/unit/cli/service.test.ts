@@ -66,12 +66,18 @@ test('changes nothing if the service could not start or would replace another', 
     expect(await place.problem('up')).toMatchObject({ code: 'runner.busy' })
   }
   writeFileSync(place.path('bin/slipway-runner.service.state'), 'UnitFileState=enabled\n')
-  expect(await place.problem('up')).toMatchObject({ code: 'service.exists', remedy: expect.stringContaining('disable') })
+  expect(await place.problem('up')).toMatchObject({
+    code: 'service.exists',
+    remedy: expect.stringContaining('disable'),
+  })
   writeFileSync(place.path('bin/systemctl'), '#!/bin/sh\necho System has not been booted with systemd >&2\nexit 1\n')
   expect(await place.problem('up')).toMatchObject({ code: 'service.no-systemd' })
   expect(existsSync(place.unit)).toBe(false)
   writeFileSync(place.unit, '[Service]\n')
-  expect(await place.problem('up')).toMatchObject({ code: 'service.exists', remedy: expect.stringContaining('--force') })
+  expect(await place.problem('up')).toMatchObject({
+    code: 'service.exists',
+    remedy: expect.stringContaining('--force'),
+  })
   rmSync(place.path('.slipway/up.env'))
   expect(await place.problem('up', '--force')).toMatchObject({ code: 'app.settings' })
   expect([readFileSync(place.unit, 'utf8'), place.calls()]).toEqual(['[Service]\n', []])
@@ -105,7 +111,7 @@ test('a path stays one path in the unit', () => {
   expect(() => unitText({ ...service, state: '/a\nUser=root' })).toThrow('cannot hold')
 })
 
-test("a clone that belongs to another user is reported, unless the command needs only --config", async () => {
+test('a clone that belongs to another user is reported, unless the command needs only --config', async () => {
   using place = machine()
   // Git's own switch for testing this without root.
   vi.stubEnv('GIT_TEST_ASSUME_DIFFERENT_OWNER', '1')
@@ -113,6 +119,8 @@ test("a clone that belongs to another user is reported, unless the command needs
   vi.stubEnv('GIT_CONFIG_NOSYSTEM', '1')
   onTestFinished(() => void vi.unstubAllEnvs())
   for (const command of ['status', 'doctor', 'up'])
-    expect((await slipway(place.folder, [command, '--json'])).json).toMatchObject([{ problems: [{ code: 'git.ownership' }] }])
+    expect((await slipway(place.folder, [command, '--json'])).json).toMatchObject([
+      { problems: [{ code: 'git.ownership' }] },
+    ])
   expect(await slipway(place.folder, ['--config', 'runner.yaml', 'logs', '--list'])).toMatchObject({ status: 0 })
 })

@@ -15,6 +15,10 @@ export async function gitlabFindings(
   if (origin === undefined || (origin.forge ?? 'gitlab') !== 'gitlab')
     return [{ about, state: 'not-looked-at', what: 'the remote "origin" is not on GitLab' }]
   const role = deployKeys === 'manual' ? 'Developer' : 'Maintainer'
-  const user = await checkGitlabToken({ ...gitlab, project: origin.path }, role, await gitLine(root, 'config', 'user.email'))
+  const user = await checkGitlabToken(
+    { ...gitlab, project: origin.path },
+    role,
+    await gitLine(root, 'config', 'user.email'),
+  )
   return [{ about, state: 'fine', what: `the token of ${user} has the role ${role} on ${origin.path}` }]
 }

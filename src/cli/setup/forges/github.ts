@@ -74,7 +74,8 @@ async function connectGithub(
   dialog.done(`GitHub App ${slug} is installed on ${target.origin.path}`)
   // For `slipway up`, doctor reports these at the end of the setup.
   if (target.publicUrl === undefined) return
-  for (const { state, what, remedy } of findings) if (state === 'warning') dialog.warn(`GitHub App ${slug}: ${what}. ${remedy ?? ''}`)
+  for (const { state, what, remedy } of findings)
+    if (state === 'warning') dialog.warn(`GitHub App ${slug}: ${what}. ${remedy ?? ''}`)
 }
 
 async function createApp(
