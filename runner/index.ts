@@ -14,6 +14,7 @@ export { recipientProblems } from './workflows/policy/backup-policy.ts'
 
 export { adoptCluster, type Claim } from './workflows/adopt.ts'
 export { applyCluster, localPolicyProblems, type ApplyResult } from './workflows/apply/apply-cluster.ts'
+export { detachCluster, type DetachProposal, type DetachResult } from './workflows/detach/detach-cluster.ts'
 export { diagnoseCluster } from './workflows/diagnose/diagnose-cluster.ts'
 export { backupFindings } from './workflows/diagnose/backup-copies.ts'
 export { surveyCluster } from './workflows/import/survey-cluster.ts'

@@ -12,6 +12,7 @@ import { holderText, lockFile } from '../state/process-lock.ts'
 import { systemClock } from '../clients/system-clock.ts'
 import { journalOf, lanAccess } from '../workflows/lan-access.ts'
 import { startVolumeTimer } from './volume-timer.ts'
+import { newlyDetached } from './detached-clusters.ts'
 import { type ConfigSource, type ReadConfig, watchConfig } from './config-watcher.ts'
 
 /** The version reported to the app. */
@@ -62,6 +63,7 @@ export async function runAgent(
   const { identity, signingKey } = readEnrolment(keys)
   const client = await appClient(identity, signingKey, systemClock, transport)
   const archive = factsArchive(keys)
+  const takeDetached = newlyDetached(keys, identity)
   const reload = watchConfig(config, read, { clock: systemClock, log })
   await using volumes = startVolumeTimer({ identity, config, reload, keys, archive, clock: systemClock, log })
   await runnerLoop<Lan>(
@@ -77,7 +79,7 @@ export async function runAgent(
       clock: systemClock,
       log,
       version: RUNNER_VERSION,
-      outdatedFacts: () => volumes.takeOutdated(),
+      outdatedFacts: () => [...volumes.takeOutdated(), ...takeDetached()],
       async reload() {
         const state = await reload()
         return { ...state, lan: lanAccess(state.config, keys) }

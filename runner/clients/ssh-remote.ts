@@ -1,7 +1,7 @@
 import { constants } from 'node:os'
 import { posix } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Client, type ClientChannel } from 'ssh2'
+import { type AnyAuthMethod, Client, type ClientChannel } from 'ssh2'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { redact } from '../../src/secrets/redact.ts'
@@ -52,6 +52,8 @@ export interface SshIdentity {
   hostKeyFile(machine: string): string
   /** The socket of an ssh-agent whose keys are tried after the runner's own. */
   readonly agent?: string
+  /** Logs in with these instead of the runner's key and `agent`. */
+  readonly methods?: (user: string) => AnyAuthMethod[]
 }
 
 /** Runs scripts over SSH. Each machine's connection opens on first use and is reused. */
@@ -524,6 +526,7 @@ async function openConnection(
       username: user,
       privateKey,
       ...(identity.agent === undefined ? {} : { agent: identity.agent }),
+      ...(identity.methods && { authHandler: identity.methods(user) }),
       readyTimeout: LOGIN_TIMEOUT_MS,
       keepaliveInterval: KEEP_ALIVE_MS,
       keepaliveCountMax: 3,

@@ -18,7 +18,8 @@ function printed(stdout: string, name: 'cert' | 'ca'): readonly string[] {
   return [...stdout.matchAll(new RegExp(`^${name}=([A-Za-z0-9+/]+=*)$`, 'gm'))].map(([, data = '']) => data)
 }
 
-function earliestExpiry(certificates: readonly string[]): string | undefined {
+/** @param certificates - Base64 of PEM or DER. */
+export function earliestExpiry(certificates: readonly string[]): string | undefined {
   const expiries = certificates.flatMap((data) => {
     try {
       const expiry = Date.parse(new X509Certificate(Buffer.from(data, 'base64')).validTo)

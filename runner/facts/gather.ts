@@ -25,12 +25,14 @@ const PARALLEL_HOSTS = 16
  */
 export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Facts> {
   const takenAt = new Date(lan.clock.now()).toISOString()
+  const { detached, runner = hostname() } = lan
+  if (detached !== undefined) return { ...noFacts(spec.name), takenAt, runner, detached, ...lastVersions(before) }
   if (spec.imported !== undefined) {
     const cluster = await importedFacts(spec, lan)
     return {
       ...noFacts(spec.name),
       takenAt,
-      runner: lan.runner ?? hostname(),
+      runner,
       ...cluster,
       ...(cluster.apiSilent === true ? lastVersions(before) : {}),
       artifacts: lan.keys.artifacts(),
@@ -56,7 +58,7 @@ export async function gatherFacts(spec: ClusterSpec, lan: Lan, before?: Facts): 
   const now: Facts = {
     cluster: spec.name,
     takenAt,
-    runner: lan.runner ?? hostname(),
+    runner,
     machines,
     ...(lan.hostAddresses === undefined ? {} : { hostAddresses: withPins(lan.hostAddresses, hosts) }),
     ...infrastructure,

@@ -16,7 +16,7 @@ import type { Distribution } from './distribution.ts'
 import type { Provider } from './provider.ts'
 
 /** The clients and state that actions use, for one cluster of one repository. */
-export interface Lan extends Pick<Facts, 'hostAddresses'> {
+export interface Lan extends Pick<Facts, 'hostAddresses' | 'detached'> {
   /** The repository's numeric ID on its forge, or `local`. */
   readonly repository: string
   /** With its host names resolved to `hostAddresses`. */

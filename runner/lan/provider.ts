@@ -19,6 +19,8 @@ export interface Provider<Lan> {
   doctor(spec: ClusterSpec, lan: Lan, config: RunnerConfig): Promise<readonly Finding[]>
   /** The ownership markers that the provider stores for a machine, or `undefined` if it has no record of the machine. */
   ownerMarkers(machine: Machine, lan: Lan): Promise<OwnerMarkers | undefined>
+  /** Removes Slipway's markers and the runner's key from the provider's record of a machine. Returns warnings. */
+  release(machine: Machine, lan: Lan, signal: AbortSignal): Promise<readonly string[]>
   /**
    * The MAC address that a machine must show before its host key is trusted on first use, or `undefined` if it has none.
    * @throws Problem if the provider cannot vouch for the machine.

@@ -7,6 +7,7 @@ import { IMPORT_RECORD } from './import-record.ts'
 import type { Keystore } from './keystore.ts'
 import { clusterDirectory } from './file-keys.ts'
 import { BackupRecord } from './backup-record.ts'
+import { isDetached } from './detachment.ts'
 
 /** etcd's recommended maximum database size is 8 GiB. Larger snapshots are rejected. */
 export const MAX_SNAPSHOT_BYTES = 8 * 2 ** 30 - 1
@@ -178,13 +179,20 @@ export function invalidRecords({ directory }: Pick<BackupDirectory, 'directory'>
     .filter((file) => !BackupRecord.safeParse(readJson(file)).success)
 }
 
-/** The clusters of a repository whose admin kubeconfig or import record is in the keystore. */
+/** The clusters of a repository whose admin kubeconfig or import record is in the keystore, except detached ones. */
 export function clustersIn(keys: Keystore, repository: string): readonly string[] {
-  return namesIn(keys.path(`clusters/${repository}`)).filter((cluster) =>
-    ['kubeconfig', IMPORT_RECORD].some(
-      (file) => keys.read(`${clusterDirectory(repository, cluster)}/${file}`) !== undefined,
-    ),
-  )
+  return storedClusters(keys, repository)
+    .filter((cluster) => !isDetached(keys, repository, cluster))
+    .filter((cluster) =>
+      ['kubeconfig', IMPORT_RECORD].some(
+        (file) => keys.read(`${clusterDirectory(repository, cluster)}/${file}`) !== undefined,
+      ),
+    )
+}
+
+/** Every cluster that has a directory in the keystore. */
+export function storedClusters(keys: Keystore, repository: string): readonly string[] {
+  return namesIn(keys.path(`clusters/${repository}`))
 }
 
 export function fileStream(path: string): AsyncIterable<Uint8Array> {

@@ -11,12 +11,21 @@ const Holder = z.object({ pid: z.number(), since: z.string() })
  * stale. The caller records the holder in `NAME.json`.
  * @returns the database in its first transaction, locked until closed, or `undefined` if another process holds it.
  */
-export function lockFile(keys: Keystore, name: string): DatabaseSync | undefined {
+export function lockFile(
+  keys: Keystore,
+  name: string,
+  mode: 'exclusive' | 'shared' = 'exclusive',
+): DatabaseSync | undefined {
   const file = keys.path(`${name}.sqlite`)
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
   const database = new DatabaseSync(file, { timeout: 0 })
   try {
     chmodSync(file, 0o600)
+    if (mode === 'shared') {
+      // A read transaction holds SQLite's shared lock until it ends.
+      database.exec('BEGIN; SELECT count(*) FROM sqlite_master')
+      return database
+    }
     // In this mode, the lock from the first write is held until the file is closed.
     database.exec('PRAGMA locking_mode = EXCLUSIVE')
     database.exec('PRAGMA synchronous = FULL')

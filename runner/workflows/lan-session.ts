@@ -7,6 +7,8 @@ import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { repositoryWithCredentials, repositoryOfCluster } from '../state/stored-clusters.ts'
 import { type LanAccess, lanAccess } from './lan-access.ts'
 import type { Facts } from '../../src/core/model/facts.ts'
+import { detachedProblem } from '../../src/core/model/detached.ts'
+import { readDetachment } from '../state/detachment.ts'
 
 export interface LanSession {
   /** 0 for read-only access. */
@@ -45,6 +47,7 @@ export async function withExistingCluster<T>(
   spec: ClusterSpec,
   work: (lan: Lan) => Promise<T>,
 ): Promise<T> {
+  assertNotDetached(config, spec)
   return withLan(
     config,
     spec,
@@ -56,6 +59,13 @@ export async function withExistingCluster<T>(
 /** @throws Problem `kube.no-credentials` unless the cluster was created from this machine. */
 export function assertClusterExists(config: RunnerConfig, spec: ClusterSpec): void {
   repositoryWithCredentials(fileKeystore(config.state), spec)
+}
+
+/** @throws Problem `cluster.detached` */
+export function assertNotDetached(config: RunnerConfig, spec: ClusterSpec): void {
+  const keys = fileKeystore(config.state)
+  const detachment = readDetachment(keys, repositoryOfCluster(keys, spec), spec.name)
+  if (detachment !== undefined) throw detachedProblem(spec.name, detachment.since)
 }
 
 /** Gathers a cluster's current facts. Changes nothing. */

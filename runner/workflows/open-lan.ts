@@ -26,6 +26,9 @@ import { type NameResolution, resolveHostNames } from '../host/host-names.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import { distributionOf } from '../distributions/index.ts'
 import { providersByKind } from '../providers/index.ts'
+import { lockForChange } from '../state/change-lock.ts'
+import { readDetachment } from '../state/detachment.ts'
+import { refusingClients } from './detached-lan.ts'
 import type { KubeconfigCluster } from '../clients/kubeconfig-file/open.ts'
 import { openImported } from './open-imported.ts'
 
@@ -42,8 +45,32 @@ export interface LanInput {
   readonly removeDeployKey?: (fingerprint: string) => Promise<DeployKeyOutcome>
 }
 
-/** Creates the clients that `runner.yaml` configures. Connections open on first use and close on disposal. */
+/**
+ * Opens the LAN for a cluster. If it was detached, the clients refuse every request.
+ * @throws Problem `cluster.detaching`, unless the access is read-only.
+ */
 export async function openLan(
+  config: RunnerConfig,
+  keys: Keystore,
+  input: LanInput,
+  clock: Clock = systemClock,
+): Promise<Lan & AsyncDisposable> {
+  await using parts = new AsyncDisposableStack()
+  if (input.fence > 0) parts.use(lockForChange(keys, input.spec.name))
+  const detachment = readDetachment(keys, input.repository, input.spec.name)
+  // Opening a route through the jump host would connect to the cluster's API.
+  const { ssh: _, ...withoutSsh } = config
+  const lan = await openClients(detachment ? withoutSsh : config, keys, input, clock)
+  parts.use(lan)
+  const opened = parts.move()
+  // A spread would evaluate the getters.
+  return Object.assign(lan, detachment && refusingClients(lan, detachment.since), {
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
+  })
+}
+
+/** Creates the clients that `runner.yaml` configures. Connections open on first use and close on disposal. */
+export async function openClients(
   config: RunnerConfig,
   keys: Keystore,
   input: LanInput,

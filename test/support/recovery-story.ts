@@ -38,7 +38,7 @@ export interface RecoveryWorld {
 
 /** Loses the machine that runs `slipway up`, and recovers by the guide from a backup that predates a rotation and a join. */
 export async function recoveryStory(world: RecoveryWorld, report: (line: string) => void): Promise<void> {
-  const { directory, forge, proxmox } = world
+  const { directory, forge } = world
   const clone = join(directory, 'homelab')
   const write = (name: string, text: string): void => writeFileSync(join(directory, name), text, { mode: 0o600 })
   const git = await cloneRepository(world)
@@ -47,22 +47,7 @@ export async function recoveryStory(world: RecoveryWorld, report: (line: string)
   const spec = (workers: number) =>
     `${world.spec(workers)}  backup: { etcd: { recipients: [${recovery.recipient}] } }\n`
 
-  const credentials = await forge.credentials()
-  if (credentials.kind !== 'github') throw new TypeError('the story needs GitHub')
-  write('app.pem', credentials.privateKeyPem)
-  write('proxmox-token', proxmox.authorization.replace(/^PVEAPIToken=/, ''))
-  mkdirSync(join(directory, 'copies'))
-  const answers = Object.entries({
-    '--forge': 'github',
-    '--forge-url': new URL(forge.apiUrl).origin,
-    '--github-app-id': String(credentials.appId),
-    '--github-key-file': '../app.pem',
-    '--proxmox-url': proxmox.url,
-    '--fingerprint': proxmox.fingerprint,
-    '--proxmox-token-file': '../proxmox-token',
-    '--backups': '../copies',
-    ...(world.proxy !== undefined && { '--proxy': world.proxy }),
-  }).flat()
+  const answers = await setupAnswers(world)
   const cli = async (status: number, ...argv: readonly string[]) => {
     const ran = await slipway(clone, ['--known-hosts', '../known_hosts', ...argv])
     expect(ran.status, `slipway ${argv[0]}\n${ran.out}${ran.err}`).toBe(status)
@@ -180,8 +165,30 @@ export async function recoveryStory(world: RecoveryWorld, report: (line: string)
   }
 }
 
+/** The flags with which `slipway setup` asks nothing. Writes the files that they name. */
+export async function setupAnswers(world: RecoveryWorld): Promise<readonly string[]> {
+  const { directory, forge, proxmox } = world
+  const write = (name: string, text: string): void => writeFileSync(join(directory, name), text, { mode: 0o600 })
+  const credentials = await forge.credentials()
+  if (credentials.kind !== 'github') throw new TypeError('the story needs GitHub')
+  write('app.pem', credentials.privateKeyPem)
+  write('proxmox-token', proxmox.authorization.replace(/^PVEAPIToken=/, ''))
+  mkdirSync(join(directory, 'copies'))
+  return Object.entries({
+    '--forge': 'github',
+    '--forge-url': new URL(forge.apiUrl).origin,
+    '--github-app-id': String(credentials.appId),
+    '--github-key-file': '../app.pem',
+    '--proxmox-url': proxmox.url,
+    '--fingerprint': proxmox.fingerprint,
+    '--proxmox-token-file': '../proxmox-token',
+    '--backups': '../copies',
+    ...(world.proxy !== undefined && { '--proxy': world.proxy }),
+  }).flat()
+}
+
 /** Creates the repository and clones it to `homelab`. Returns a function that runs Git there. */
-async function cloneRepository({ forge, directory }: RecoveryWorld) {
+export async function cloneRepository({ forge, directory }: RecoveryWorld) {
   const key = await newSshKey('ada')
   await forge.createUser('ada')
   await forge.createRepo(REPOSITORY, { 'README.md': '# lab\n', 'slipway.policy.yaml': starterPolicy() })
@@ -208,7 +215,7 @@ interface Pod {
   }
 }
 
-function podsIn(json: string) {
+export function podsIn(json: string) {
   return (JSON.parse(json) as { readonly items: readonly Pod[] }).items.map(({ metadata: { name, uid }, status }) => ({
     name,
     uid,

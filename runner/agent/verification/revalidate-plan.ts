@@ -13,6 +13,7 @@ import { policyProblems } from '../../workflows/policy/policy.ts'
 import { secondCluster } from './second-cluster.ts'
 import { stillNeeded } from './still-needed.ts'
 import { checkHostNames, withHostAddresses } from '../../../src/core/hosts/names.ts'
+import { detachedProblem } from '../../../src/core/model/detached.ts'
 
 /**
  * Returns the part of an accepted plan to run on the machines in their current state, or the reason to run nothing. The
@@ -23,6 +24,7 @@ export function revalidatePlan(
   observed: Facts,
   config: RunnerConfig,
 ): { readonly plan: Plan; readonly notes: readonly string[] } | { readonly refusal: Problem } {
+  if (observed.detached !== undefined) return { refusal: detachedProblem(spec.name, observed.detached.since) }
   const resolved = withHostAddresses(spec, observed)
   const [unusable] = checkHostNames(resolved, observed)
   if (unusable !== undefined) return { refusal: new Problem(unusable) }

@@ -55,7 +55,7 @@ const IDENTITY = /^AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]+$/gm
 const PLACEHOLDER = 'KEY-PLACEHOLDER'
 
 /** The identities in the Secret that the engine reads. */
-async function identitiesInCluster(lan: Lan, kube: KubeApi): Promise<readonly AgeKeyPair[]> {
+export async function identitiesInCluster(lan: Lan, kube: KubeApi): Promise<readonly AgeKeyPair[]> {
   const text = await readPlaceholder(await credentials(lan, PLACEHOLDER), kube)
   return (await Promise.all((text?.match(IDENTITY) ?? []).map(pairOf))).flat()
 }

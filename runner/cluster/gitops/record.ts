@@ -20,6 +20,11 @@ export async function readRecord(kube: KubeApi): Promise<ReadonlyMap<string, str
   )
 }
 
+/** Leaves the namespace, because the user may have put objects in it. */
+export async function deleteRecord(kube: KubeApi): Promise<void> {
+  if ((await kube.get(REF)) !== undefined) await kube.delete(REF)
+}
+
 /** Sets entries, or removes them (`null`). Other entries are untouched, because several steps write at once. */
 export async function writeRecord(kube: KubeApi, entries: Readonly<Record<string, string | null>>): Promise<void> {
   if ((await kube.get(REF)) === undefined)

@@ -60,7 +60,7 @@ fi
 if [ -n "$WORKSTATION" ] && [ ! -e /var/lib/slipway/workstation ]; then
   report_change "workstation"
   if [ -e /var/lib/slipway/prepared ]; then
-    source ./unmask-units.sh
+    source ./unmask/all.sh
   fi
   : > /var/lib/slipway/workstation || fail "writing /var/lib/slipway/workstation"
 elif [ -z "$WORKSTATION" ] && [ -e /var/lib/slipway/workstation ]; then

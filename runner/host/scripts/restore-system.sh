@@ -5,7 +5,7 @@
 for unit in kubelet.service slipway-firewall.service; do systemctl disable --now "$unit" >/dev/null 2>&1 || true; done
 nft delete table inet slipway 2>/dev/null || true
 if [ ! -e /var/lib/slipway/workstation ]; then
-  source ./unmask-units.sh
+  source ./unmask/all.sh
 fi
 for package in kubeadm kubectl kubelet containerd.io cri-o; do apt-mark unhold "$package" >/dev/null 2>&1 || true; done
 if [ -e /etc/apt/sources.list.d/slipway-nvidia-container-toolkit.list ]; then

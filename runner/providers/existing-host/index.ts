@@ -16,6 +16,7 @@ export const existingHost = {
   isDestroyed: ({ optional }, facts) => (facts?.host?.reachable === true ? !isInThisCluster(facts.host) : optional),
   doctor: hostFindings,
   ownerMarkers: async () => undefined,
+  release: async () => [],
   async expectedMacAddress({ target }) {
     throw new Problem({
       code: 'ssh.no-host-key',

@@ -6,6 +6,7 @@ import { proxmoxFindings } from './doctor.ts'
 import { proxmoxInventory } from './facts.ts'
 import { fetchImage } from './fetch-image.ts'
 import { expectedMacAddress, ownerMarkers, wasCreatedForAnotherKey } from './identity.ts'
+import { releaseVm } from './release-vm.ts'
 import { resizeVm } from './resize-vm.ts'
 import { startVm } from './start-vm.ts'
 import { tagVm } from './tag-vm.ts'
@@ -27,6 +28,7 @@ export const proxmox = {
   isDestroyed: (_machine, facts) => facts !== undefined && facts.vm === undefined && facts.hidden !== true,
   doctor: proxmoxFindings,
   ownerMarkers,
+  release: releaseVm,
   expectedMacAddress,
   wasCreatedForAnotherKey,
   unreachableRemedy: "Check the VM's console in Proxmox. The usual causes are a wrong address, gateway or bridge.",

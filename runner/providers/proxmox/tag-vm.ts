@@ -32,7 +32,7 @@ export function tagFacts(vm: ProxmoxVm): NonNullable<VmFacts['tags']> {
   return { present: valid(tagList(vm)), managed: valid(record.slice(RECORD.length).split(';')) }
 }
 
-function isRecordLine(line: string): boolean {
+export function isRecordLine(line: string): boolean {
   return line.trim().startsWith(RECORD)
 }
 

@@ -20,7 +20,7 @@ import { fileKeystore, type Keystore } from '../../state/keystore.ts'
 import { LOCAL_REPOSITORY } from '../../state/stored-clusters.ts'
 import { lockWriter } from '../../state/writer-lock.ts'
 import { runId, runLocally, type RunView } from '../apply/local-run.ts'
-import { withLan } from '../lan-session.ts'
+import { assertNotDetached, withLan } from '../lan-session.ts'
 import {
   assertNoExistingCluster,
   assertNoFormerControlPlanes,
@@ -79,6 +79,7 @@ export type RestoreResult =
 /** Restores a cluster's control plane: restore the keys, run the preflight checks, confirm, prepare the host, restore. */
 export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi): Promise<RestoreResult> {
   const { config, spec, file, identities } = request
+  assertNotDetached(config, spec)
   const contents = await openBackup(fileStream(file), identities, async (found) => found)
   assertSpecMatchesBackup(spec, contents)
   const over = mayOverwrite(request.over, spec)

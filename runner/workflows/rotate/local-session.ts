@@ -6,7 +6,7 @@ import type { RunnerConfig } from '../../config.ts'
 import { fileKeystore, type Keystore } from '../../state/keystore.ts'
 import { LOCAL_REPOSITORY } from '../../state/stored-clusters.ts'
 import { lockWriter } from '../../state/writer-lock.ts'
-import { withLan } from '../lan-session.ts'
+import { assertNotDetached, withLan } from '../lan-session.ts'
 
 /**
  * Locks and connects to a cluster that `slipway apply` created from this machine, for the duration of a rotation.
@@ -17,6 +17,7 @@ export async function withLocalRotation<T>(
   spec: ClusterSpec,
   work: (lan: Lan, keys: Keystore) => Promise<T>,
 ): Promise<T> {
+  assertNotDetached(config, spec)
   if (spec.gitops.existing !== undefined)
     throw new Problem({
       code: 'rotation.needs-app',

@@ -10,6 +10,7 @@ import { rotateExistingDeployKey } from './existing-flux/deploy-key.ts'
 import { rotateCredential } from './rotate-credential.ts'
 import { rotateDeployKey } from './rotate-deploy-key.ts'
 import { rotateIdentity } from './rotate-identity.ts'
+import { detachedProblem } from '../../../src/core/model/detached.ts'
 
 /** What a rotation action needs in addition to the LAN. */
 export interface RotationContext {
@@ -23,6 +24,7 @@ export function rotate(request: RotationTaskRequest, context: RotationContext, l
   if (request.existing === true || lan.spec.gitops.existing !== undefined) return rotateExisting(request, context, lan)
   const { id, act, fingerprint, stamp, old, fresh, commit, component = '' } = request
   const { mirror, signal } = context
+  if (lan.detached !== undefined) return Promise.reject(detachedProblem(lan.spec.name, lan.detached.since))
   if (isIdentityAction(act))
     return rotateIdentity(
       {

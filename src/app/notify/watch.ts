@@ -60,6 +60,7 @@ export const watchClusterTask: TaskDefinition<ClusterKey> = {
     if (cluster === undefined || cluster.orphaned || inspection?.spec?.destroy === true) return
     const job = cluster.job === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(cluster.job)))?.value
     const facts = (await app.store.get<FactsDocument>(keys.facts(repo, name)))?.value.facts
+    if (facts?.detached !== undefined) return
     const rows = (await keyStatus(app, repo)).find((status) => status.cluster === name)?.keys ?? []
     const tokens = await appTokenRows(app, repo.forge)
     const now = await app.store.now()

@@ -162,9 +162,11 @@ async function loadCluster(
       ? await deriveCluster(app, info, mergeBase.commit, cluster, undefined)
       : undefined
   let derived = await deriveCluster(app, info, pull.head, cluster, facts)
-  if (facts !== undefined && changesConnection(previous?.spec, derived.spec))
+  if (facts !== undefined && facts.facts.detached === undefined && changesConnection(previous?.spec, derived.spec))
     derived = await deriveCluster(app, info, pull.head, cluster, { ...facts, facts: withoutConnection(facts.facts) })
-  const { bundle, seed, file } = derived
+  const { seed, file } = derived
+  // The engine of a detached cluster still syncs its bundle, so a new one would change the cluster.
+  const bundle = facts?.facts.detached === undefined ? derived.bundle : undefined
   if (baseChanged && mergeBase.commit !== undefined && base.commit !== undefined) {
     derived = await deriveMerged(app, info, derived, { mergeBase: mergeBase.commit, tip: base.commit, head: pull.head })
   }

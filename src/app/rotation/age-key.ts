@@ -7,7 +7,7 @@ import { requestTerm } from '../forge-terms.ts'
 import { type FactsDocument, type IdentityRotationDocument, keys } from '../state/documents.ts'
 import { existingEngineOf, type ExistingTarget } from './existing-engine.ts'
 import { type PullRequestSlot, startOrResume } from './pull-request-rotation.ts'
-import { assertRotatable, rotationProblem } from './rotatable.ts'
+import { assertNotDetached, assertRotatable, rotationProblem } from './rotatable.ts'
 
 export function identitySlot(repo: RepoRef, cluster: string): PullRequestSlot<IdentityRotation, IdentityEvent> {
   return {
@@ -33,6 +33,7 @@ export async function requestIdentityRotation(
   cause: Cause,
   remove?: string,
 ): Promise<'started' | 'going-on'> {
+  await assertNotDetached(app, repo, cluster)
   const target = await existingEngineOf(app, repo, cluster)
   if (target !== undefined) return requestForExisting(app, repo, cluster, target, { cause, remove })
   if (remove !== undefined)

@@ -22,8 +22,8 @@ import {
   recordRotationFailure,
   ROTATION_RETRY_MS,
 } from './rotation-document.ts'
+import { assertNotDetached, assertRotatable, rotationProblem } from './rotatable.ts'
 import { existingEngineOf, registerReplacement, startExistingRotation } from './existing-engine.ts'
-import { assertRotatable, rotationProblem } from './rotatable.ts'
 import { CHECK_CLUSTER, recheckTime, scheduleRepair } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
 
@@ -45,6 +45,7 @@ export async function requestRotation(
   cluster: string,
   cause: Cause,
 ): Promise<RotationRequest> {
+  await assertNotDetached(app, repo, cluster)
   const target = await existingEngineOf(app, repo, cluster)
   if (target !== undefined) return startExistingRotation(app, repo, cluster, target, cause)
   const inUse = await keyInUse(app, repo, cluster)

@@ -6,7 +6,7 @@ import { keys } from '../state/documents.ts'
 /** Attempts to delete one document; conflicts are rare. */
 const ATTEMPTS = 5
 
-/** Deletes all rotations of a cluster that is being destroyed. */
+/** Deletes all rotations of a cluster that is being destroyed or was detached. */
 export async function endRotations(app: App, repo: RepoRef, cluster: string): Promise<void> {
   const credentials = await listAll(app.store, keys.credentialRotations(repo, cluster))
   const others = [
@@ -16,6 +16,12 @@ export async function endRotations(app: App, repo: RepoRef, cluster: string): Pr
     keys.credentials(repo, cluster),
   ]
   for (const key of [...others, ...credentials.map((one) => one.key)]) await deleteDocument(app, key)
+}
+
+/** Only recorded deploy keys are ever removed, so those of a detached cluster stay, even if its name is used again. */
+export async function releaseKeys(app: App, repo: RepoRef, cluster: string): Promise<void> {
+  await endRotations(app, repo, cluster)
+  for (const key of [keys.deployKeys(repo, cluster), keys.recipient(repo, cluster)]) await deleteDocument(app, key)
 }
 
 async function deleteDocument(app: App, key: string): Promise<void> {

@@ -22,6 +22,7 @@ import { requestIdentityRotation, identityRotationOf } from './age-key.ts'
 import { isUnplannable, markUnplannable } from '../tasks/mark-unplannable.ts'
 import { type ClusterKey, START_DUE_ROTATIONS } from '../tasks/cluster-tasks.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
+import { detachedSince } from '../state/detached.ts'
 
 /** How often an overdue key is checked again, such as one whose runner is revoked. */
 const OVERDUE_MS = 3_600_000
@@ -36,6 +37,7 @@ export const startDueRotationsTask: TaskDefinition<ClusterKey> = {
     const { repo, cluster } = key
     const document = (await app.store.get<ClusterDocument>(keys.cluster(repo, cluster)))?.value
     if (document?.wanted === undefined || document.orphaned || isUnplannable(document.wanted)) return
+    if ((await detachedSince(app.store, repo, cluster)) !== undefined) return
     // The keys of the user's own engine are rotated only on request.
     if ((await existingEngineOf(app, repo, cluster)) !== undefined) return
     const forge = forgeOf(app, repo)

@@ -19,6 +19,7 @@ import { repositoryOf } from '../runners/repository-of.ts'
 import { RECONCILE_CLUSTER, scheduleRepair, START_DUE_ROTATIONS } from '../tasks/cluster-tasks.ts'
 import { scheduleTask } from '../tasks/task.ts'
 import { scheduleWatch, WATCH_CLUSTER } from '../tasks/watch-tasks.ts'
+import { releaseKeys } from '../rotation/end-rotations.ts'
 
 /** Stores a cluster's facts and replans whatever depends on them. */
 export async function uploadFacts(app: App, runner: RunnerDocument, repository: string, facts: Facts): Promise<void> {
@@ -44,12 +45,18 @@ export async function storeFacts(app: App, repo: RepoRef, runner: string, facts:
   const receivedAt = await app.store.now()
   const hash = digest(facts)
   const redacted = withRedactedStatus(facts)
+  if (facts.detached !== undefined) await releaseKeys(app, repo, facts.cluster)
   const differs = (known: FactsDocument | undefined): boolean =>
     !known || known.runner !== runner || contentDigest(known.facts) !== contentDigest(redacted)
-  if (differs((await app.store.get<FactsDocument>(keys.facts(repo, facts.cluster)))?.value))
-    await scheduleRepair(app, repo, facts.cluster)
+  const key = keys.facts(repo, facts.cluster)
+  const before = (await app.store.get<FactsDocument>(key))?.value
+  if (await isDetachedByAnother(app, before, runner)) {
+    await updateDocument<FactsDocument>(app.store, key, (known) => known && { ...known, receivedAt })
+    return false
+  }
+  if (differs(before)) await scheduleRepair(app, repo, facts.cluster)
   let changed = false
-  await updateDocument<FactsDocument>(app.store, keys.facts(repo, facts.cluster), (known) => {
+  await updateDocument<FactsDocument>(app.store, key, (known) => {
     // A slow upload must not replace a newer one from the same runner, unless that one is dated in the future.
     const plausible = known !== undefined && Date.parse(known.facts.takenAt) <= Date.parse(receivedAt) + CLOCK_SKEW_MS
     if (plausible && known.runner === runner && known.facts.takenAt > facts.takenAt) return undefined
@@ -58,6 +65,13 @@ export async function storeFacts(app: App, repo: RepoRef, runner: string, facts:
   })
   if (changed) await scheduleTask(app, START_DUE_ROTATIONS, { repo, cluster: facts.cluster })
   return changed
+}
+
+/** Only the runner on which the user detached a cluster knows of it, so its word stands until it is revoked. */
+async function isDetachedByAnother(app: App, known: FactsDocument | undefined, runner: string): Promise<boolean> {
+  if (known?.facts.detached === undefined || known.runner === runner) return false
+  const other = (await app.store.get<RunnerDocument>(keys.runner(known.runner)))?.value
+  return other !== undefined && other.revoked === undefined
 }
 
 /** The schema allow-lists the facts. Their only free text is the GitOps engine's status message. */

@@ -63,6 +63,7 @@ export const StoredPlan = z.object({
   planner: z.int(),
   cluster: z.string(),
   digest: z.string(),
+  detached: z.literal(true).exactOptional(),
   steps: z.array(
     z.object({
       id: z.string(),

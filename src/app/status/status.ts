@@ -18,6 +18,7 @@ export interface ClusterStatus {
   readonly repo: RepoRef
   readonly cluster: string
   readonly orphaned: boolean
+  readonly detached?: { readonly since: Instant }
   readonly commit?: string
   readonly pull?: number
   readonly job?: Job
@@ -42,6 +43,7 @@ export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly C
       repo: value.repo,
       cluster: value.cluster,
       orphaned: value.orphaned,
+      ...(facts?.facts.detached && { detached: facts.facts.detached }),
       ...(value.wanted === undefined ? {} : { commit: value.wanted.commit }),
       ...(value.wanted?.pull === undefined ? {} : { pull: value.wanted.pull }),
       ...(job === undefined ? {} : { job: job.value.job }),

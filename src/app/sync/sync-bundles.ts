@@ -8,6 +8,7 @@ import { openBundlePullRequest } from '../repository/bundle-pull-request.ts'
 import { isUnplannable, markUnplannable } from '../tasks/mark-unplannable.ts'
 import { ClusterKey, RECONCILE_CLUSTER, scheduleRepair } from '../tasks/cluster-tasks.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
+import { detachedSince } from '../state/detached.ts'
 
 /** Backoff after a failure. It is retried for as long as the cluster's directory stays the same. */
 const FIRST_WAIT_MS = 240_000
@@ -42,6 +43,7 @@ export const syncBundleTask: TaskDefinition<ClusterKey> = {
   async run(app, { repo, cluster: name }) {
     const cluster = (await app.store.get<ClusterDocument>(keys.cluster(repo, name)))?.value
     if (cluster?.wanted === undefined || cluster.orphaned || isUnplannable(cluster.wanted)) return
+    if ((await detachedSince(app.store, repo, name)) !== undefined) return
     const forge = forgeOf(app, repo)
     const info = await forge.repository(repo)
     const head = await forge.branchHead(repo, info.defaultBranch)

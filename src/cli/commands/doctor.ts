@@ -10,6 +10,7 @@ import { forgeFindings } from '../doctor/forges/index.ts'
 import { binaryFindings } from '../doctor/programs.ts'
 import { remoteFindings } from '../doctor/remote.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
+import { describeDetached } from '../../core/model/detached.ts'
 
 /** The app's health endpoint responds immediately. */
 const APP_TIMEOUT_MS = 10_000
@@ -107,6 +108,14 @@ async function checkMachines(
   // The state directory may belong to another user.
   const state = await runCheck('state', async () => {
     await withLan(config, spec, { fence: 0 }, async (lan) => {
+      if (lan.detached !== undefined)
+        return show([
+          {
+            about: `cluster ${spec.name}`,
+            state: 'not-looked-at',
+            what: describeDetached(spec.name, lan.detached.since),
+          },
+        ])
       for (const provider of providers) show(await runCheck(provider.name, () => provider.doctor(spec, lan, config)))
       const failure = await runCheck(`cluster ${spec.name}`, async () => {
         for await (const finding of diagnoseCluster(lan)) show([finding])

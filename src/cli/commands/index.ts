@@ -83,6 +83,11 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./adopt.ts')).adopt,
   },
   {
+    name: 'detach',
+    summary: 'Stop managing a cluster, and leave it running',
+    load: async () => (await import('./detach.ts')).detach,
+  },
+  {
     name: 'logs',
     summary: 'Show the log of a run',
     load: async () => (await import('./logs.ts')).logs,

@@ -1,6 +1,5 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { homedir } from 'node:os'
-import { delimiter, dirname, join, resolve } from 'node:path'
+import { dirname, resolve } from 'node:path'
 import {
   clusterDirectory,
   enrolledFor,
@@ -14,9 +13,8 @@ import { findRepositoryRoot, openWorkingCopy } from '../../forge/local/working-c
 import { resolveWorkingDirectory } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
-import type { Terminal } from '../output/terminal.ts'
 import { writeFileAtomic } from '../secrets/file-io.ts'
-import { mergeKubeconfig } from '../workspace/merge-kubeconfig.ts'
+import { defaultKubeconfig, mergeKubeconfig } from '../workspace/merge-kubeconfig.ts'
 
 export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?: boolean; readonly merge?: boolean }> =
   {
@@ -58,16 +56,6 @@ export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?
       return 0
     },
   }
-
-/** The file that kubectl adds entries to: the first existing one in KUBECONFIG, or else the last. */
-function defaultKubeconfig({ environment, cwd }: Terminal): string {
-  const files = (environment['KUBECONFIG'] ?? '').split(delimiter).filter((file) => file !== '')
-  return (
-    files.find((file) => existsSync(resolve(cwd, file))) ??
-    files.at(-1) ??
-    join(environment['HOME'] ?? homedir(), '.kube', 'config')
-  )
-}
 
 /** Finds the stored kubeconfig. If several repositories have a cluster of this name, the one at `root` is used. */
 async function storedKubeconfig(config: RunnerConfig, cluster: string, root: string): Promise<string> {

@@ -25,6 +25,7 @@ import { assertStatusOptions, onlyCluster, type StatusOptions } from '../status/
 import { printPods } from '../status/pods.ts'
 import { table } from '../output/table.ts'
 import { volumesText } from '../output/volumes.ts'
+import { describeDetached } from '../../core/model/detached.ts'
 
 export const status: CommandSpec<StatusOptions> = {
   arguments: '[cluster...]',
@@ -39,7 +40,7 @@ export const status: CommandSpec<StatusOptions> = {
   details:
     'Inspects the machines using `runner.yaml`. With `--database` or an admin URL, it shows what the app has recorded instead. Both show drift from the applied spec. `--pods` and `--watch` read only the Kubernetes API and the local journal; see [Watch and diagnose a cluster](../how-to/watch-and-diagnose.md). Changes nothing.',
   output:
-    '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, commit?, pull?, job?: Job, silentSince?: string, facts?, volumes?, drift?: { since: string, differences, remedy } }[] }',
+    '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, commit?, pull?, job?: Job, silentSince?: string, facts?, volumes?, drift?: { since: string, differences, remedy } }[] }',
   exits: { 0: 'all clusters were inspected', 1: 'error' },
   async run(call) {
     const { options, args, globals, terminal, print, json } = call
@@ -89,6 +90,7 @@ interface Inspection {
 async function inspect({ cluster, spec, problems }: ParsedCluster, config: RunnerConfig): Promise<Inspection> {
   if (spec === undefined) return { cluster, problems }
   const facts = await readFacts({ from: 'live', config }, spec)
+  if (facts.detached !== undefined) return { cluster, facts, problems: [] }
   const unknown = missingHostKeysProblem(spec, facts)
   const planned = unknown === undefined ? planWithFacts(spec, facts) : { problems: [unknown.toJSON()] }
   const failure =
@@ -139,6 +141,7 @@ function unknownState(machines: readonly string[]): ProblemFields {
 }
 
 function statusText({ cluster, facts, plan, drift, backup, problems }: Inspection): string {
+  if (facts?.detached !== undefined) return `· ${describeDetached(cluster, facts.detached.since)}\n`
   const backupInfo = backup === undefined ? '' : backupLine(backup, cluster)
   const volumes = facts?.kubernetes?.volumes
   const volumeInfo = facts && volumes ? volumesText(cluster, volumes, Date.parse(facts.takenAt)) : ''
@@ -169,9 +172,18 @@ async function fromApp({ options, args, terminal, print, json }: Call<AdminOptio
   return 0
 }
 
-function appRow({ cluster, repo, commit, job, silentSince, facts, orphaned }: ClusterStatus): readonly string[] {
+function appRow({
+  cluster,
+  repo,
+  commit,
+  job,
+  silentSince,
+  facts,
+  orphaned,
+  detached,
+}: ClusterStatus): readonly string[] {
   return [
-    orphaned ? `${cluster} (spec deleted)` : cluster,
+    `${cluster}${detached ? ' (detached)' : ''}${orphaned ? ' (spec deleted)' : ''}`,
     `${repo.forge}/${repo.id}`,
     commit?.slice(0, 7) ?? '',
     job === undefined

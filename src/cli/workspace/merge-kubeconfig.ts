@@ -1,7 +1,11 @@
+import { existsSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { delimiter, join, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { isSeq, parse, parseDocument } from 'yaml'
 import * as z from 'zod'
 import { Problem } from '../../core/model/problem.ts'
+import type { Terminal } from '../output/terminal.ts'
 
 const SECTIONS = ['clusters', 'users', 'contexts'] as const
 
@@ -70,4 +74,14 @@ export function mergeKubeconfig(
     if (!current['current-context']) document.set('current-context', name)
     return { text: document.toString({ lineWidth: 0, indentSeq: false }), context: name }
   }
+}
+
+/** The file that kubectl adds entries to: the first existing one in KUBECONFIG, or else the last. */
+export function defaultKubeconfig({ environment, cwd }: Terminal): string {
+  const files = (environment['KUBECONFIG'] ?? '').split(delimiter).filter((file) => file !== '')
+  return (
+    files.find((file) => existsSync(resolve(cwd, file))) ??
+    files.at(-1) ??
+    join(environment['HOME'] ?? homedir(), '.kube', 'config')
+  )
 }

@@ -47,6 +47,8 @@ export interface Facts {
    * The cluster exists or existed, but its API is unreachable or the runner has no credentials. `kubernetes` is absent.
    */
   readonly apiSilent?: true
+  /** The user ran `slipway detach`. Nothing was inspected, and nothing may be planned. */
+  readonly detached?: { readonly since: Instant }
   /** With `apiSilent`: what the cluster ran when its API last responded. */
   readonly lastVersions?: RunningVersions
   readonly gitops?: GitopsFacts

@@ -43,6 +43,8 @@ export interface Plan {
   readonly destroys: readonly Destruction[]
   /** Notes for reviewers: one sentence each, without final punctuation. Absent if there are none. */
   readonly notes?: readonly string[]
+  /** The cluster was detached, so the plan is empty whatever the spec says. */
+  readonly detached?: true
   /** SHA-256 over the spec, the steps and what is destroyed. It covers no human-readable text. */
   readonly digest: string
 }

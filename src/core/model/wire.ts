@@ -418,6 +418,7 @@ export const FactsJson = z.strictObject({
     })
     .optional(),
   apiSilent: z.literal(true).optional(),
+  detached: z.strictObject({ since: z.iso.datetime({ precision: 3 }) }).optional(),
   lastVersions: z
     .partialRecord(z.enum(['kubernetes', 'cilium', 'flannel', 'calico', 'flux', 'argocd', 'fleet']), z.string().max(60))
     .optional(),

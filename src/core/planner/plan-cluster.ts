@@ -1,7 +1,8 @@
 import { distributionOf } from '../distributions/index.ts'
 import { planInitialGpuDrivers } from '../gpu/plan-driver.ts'
 import type { Blueprint } from '../model/blueprint.ts'
-import type { Facts } from '../model/facts.ts'
+import { describeDetached } from '../model/detached.ts'
+import type { Facts, Instant } from '../model/facts.ts'
 import { digestSpec, finalizePlan, type Plan } from '../model/plan.ts'
 import type { ProblemFields } from '../model/problem.ts'
 import { hasRole } from '../model/step.ts'
@@ -41,6 +42,7 @@ export function planCluster(
   blueprint: Blueprint,
   facts: Facts,
 ): { readonly plan?: Plan; readonly problems: readonly ProblemFields[] } {
+  if (facts.detached !== undefined) return { plan: detachedPlan(spec, facts.detached.since), problems: [] }
   if (spec.imported !== undefined) return planImported({ spec, blueprint, facts })
   const imported = checkNotImported(spec, facts)
   if (imported.length > 0) return { problems: imported }
@@ -81,6 +83,20 @@ export function planCluster(
   distribution.planControlPlane(context, draft)
   planAwaitCluster(context, draft)
   return { plan: toPlan(context, draft), problems: [] }
+}
+
+/** Whatever the spec says, even `lifecycle: destroy`. */
+function detachedPlan(spec: ClusterSpec, since: Instant): Plan {
+  const notes = [describeDetached(spec.name, since)]
+  return finalizePlan({
+    cluster: spec.name,
+    specDigest: digestSpec(spec),
+    steps: [],
+    machines: [],
+    destroys: [],
+    notes,
+    detached: true,
+  })
 }
 
 function toPlan(context: PlanContext, draft: PlanDraft): Plan {

@@ -22,6 +22,7 @@ export function headline(
   plan: Omit<PlanView, 'destroys'> & { readonly destroys: readonly Omit<Destruction, 'fingerprint'>[] },
   beyond: BeyondPlan = {},
 ): string {
+  if (plan.detached === true) return 'detached'
   if (plan.steps.length === 0) return beyond.changes === true ? 'no machine changes' : 'nothing to change'
   const record = beyond.changes === true ? undefined : importHeadline(plan.steps)
   if (record !== undefined) return record

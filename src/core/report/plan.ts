@@ -197,6 +197,7 @@ function groupByChange(machines: readonly MachineImpact[]): readonly (readonly [
 }
 
 function openingParagraph(plan: PlanView, durations: StepDurations): string {
+  if (plan.detached === true) return 'Slipway does not apply this spec.'
   if (plan.steps.length === 0)
     return `${plan.notes === undefined ? 'The cluster' : 'Everything that could be inspected'} matches the spec.`
   const { seconds } = estimate(plan, durations)

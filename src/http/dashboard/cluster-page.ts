@@ -36,6 +36,7 @@ import {
   table,
 } from './widgets.ts'
 import { volumesSection } from './volumes-section.ts'
+import { detachedProblem } from '../../core/model/detached.ts'
 
 const IMPORTED = html`<p class="card quiet">
   This cluster is imported. Slipway does not manage its machines, certificates or datastore backups.
@@ -79,6 +80,8 @@ export function clusterPage(viewer: Viewer, view: ClusterView, history: Page<Run
 
 function notices(view: ClusterView, now: number): readonly Content[] {
   const { job, problem, drift, document } = view
+  const detached = view.facts?.facts.detached
+  if (detached) return [notice('quiet', detachedProblem(document.cluster, detached.since).toJSON())]
   if (document.orphaned)
     return [
       notice('quiet', { what: 'The spec was deleted from the default branch. Slipway leaves the machines alone.' }),

@@ -23,6 +23,7 @@ const UNFINISHED: { readonly [S in Job['state']]?: Status } = {
 export function clusterStatus(view: ClusterView, now: number): Status {
   const { document, spec, drift, problem } = view
   const [job, facts] = [view.job?.job, view.facts?.facts]
+  if (facts?.detached) return ['quiet', 'Detached']
   if (document.orphaned) return ['quiet', 'Spec deleted']
   if (job?.state === 'running' && offlineSince(job, now) !== undefined) return ['warn', 'Runner offline']
   const unfinished = job && UNFINISHED[job.state]

@@ -1,0 +1,9 @@
+import type { Instant } from '../../core/model/facts.ts'
+import type { RepoRef } from '../../ports/forge.ts'
+import type { Store } from '../../ports/store.ts'
+import { type FactsDocument, keys } from './documents.ts'
+
+/** When the user detached the cluster, according to its runner. */
+export async function detachedSince(store: Store, repo: RepoRef, cluster: string): Promise<Instant | undefined> {
+  return (await store.get<FactsDocument>(keys.facts(repo, cluster)))?.value.facts.detached?.since
+}
