@@ -3,6 +3,7 @@ import { newAgeKey } from '../../src/secrets/age.ts'
 import { encryptFile, KUBERNETES_SELECTION, type Selection, type SopsFormat } from '../../src/secrets/sops/index.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { homeSpec } from '../unit/app/harness.ts'
+import { importedSpec } from '../support/manifests.ts'
 
 type Files = Readonly<Record<string, string>>
 
@@ -135,6 +136,10 @@ export const LEAKS: Readonly<Record<string, Fixture>> = {
     'app.yaml',
     `spec:\n  source:\n    helm:\n      values: |\n        password: ${CANARY}\n`,
   ),
+  'a list of tokens in Helm values': leak(`${APPS}/app.yaml`, release(`access_token: [${CANARY}]`)),
+  "a Secret in an imported cluster's own gitops directory": leak('clusters/home/gitops/db.yaml', SECRET, {
+    'clusters/home/cluster.yaml': importedSpec('argocd', 'paths: [clusters/home/gitops]'),
+  }),
   'a password in fleet.yaml': leak(`${APPS}/db/fleet.yaml`, `helm: { values: { password: ${CANARY} } }\n`),
   'a password in a Fleet values file': leak(`${APPS}/db/prod.yaml`, `db: { password: ${CANARY} }\n`, {
     [`${APPS}/db/fleet.yaml`]: 'targetCustomizations: [{ helm: { valuesFiles: [prod.yaml] } }]\n',
@@ -234,6 +239,7 @@ export const CORRECT: Readonly<Record<string, Fixture>> = {
       [`${APPS}/ca.crt`]: CERTIFICATE,
     },
   },
+  'Helm values that list the claims of a token': quiet(release('policy: { id_token: [email, preferred_username] }')),
   'Helm values that name a Secret': quiet(
     release(
       'existingSecret: { password: db }\nautomountToken: true\napiKey: ${KEY}\nsecretKey: key\nkeys: { password: admin-password }',

@@ -58,7 +58,7 @@ export async function checkPlacement(
     if (!isNamespaceChosen) return [`${secret} gets the namespace ${other} from its directory`]
     throw refuse(
       `${secret} would be created in the namespace ${other}, not in ${namespace}, because a kustomization sets the namespace of this directory`,
-      "Pass --directory with a directory that keeps the namespace. For components' Secrets, set gitops.secrets.separate.",
+      `Pass --directory with a directory that keeps the namespace.${spec.gitops.existing === undefined ? " For components' Secrets, set gitops.secrets.separate." : ''}`,
     )
   })
 }

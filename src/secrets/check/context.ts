@@ -1,3 +1,4 @@
+import { valueAt } from '../../core/json.ts'
 import { clusterOfFile } from '../../core/layout.ts'
 import { ManifestCache } from '../../core/manifests/cache.ts'
 import type { RepositoryFiles } from '../../core/manifests/model.ts'
@@ -19,6 +20,8 @@ export interface CheckContext {
   /** By the path of the file that is read. */
   readonly references: ReadonlyMap<string, readonly Reference[]>
   readonly isIgnored: (path: string) => boolean
+  /** True for Slipway's generated files. With the user's own engine, `gitops/` is a directory like any other. */
+  readonly isBundle: (path: string) => boolean
   /** Problems with the configuration itself. */
   readonly problems: readonly FileProblem[]
 }
@@ -36,6 +39,15 @@ export async function loadContext(repository: RepositoryFiles, cache = new Manif
     .filter(hasReferences)
     .flatMap((path) => referencesIn(path, cache.parse(texts.get(path) ?? '')))
   const { configs, problems } = parseConfigs(paths.filter(isSopsConfig), texts)
+  const ownLayouts = paths.flatMap((path) => {
+    const [cluster, text = ''] = [clusterOfFile(path), texts.get(path)]
+    if (cluster === undefined || !text.includes('existing')) return []
+    return valueAt(cache.parse(text).documents[0]?.value, 'spec', 'gitops', 'existing') === undefined ? [] : [cluster]
+  })
+  const isBundle = (path: string): boolean => {
+    const cluster = /^clusters\/([^/]+)\/gitops\//.exec(path)?.[1]
+    return cluster !== undefined && !ownLayouts.includes(cluster)
+  }
   const ignored = texts.get(IGNORE_FILE) ?? ''
   const isTooLong = ignored.length > MAX_IGNORE_CHARACTERS
   const rules = isTooLong ? [] : ignoreRules(ignored)
@@ -48,6 +60,7 @@ export async function loadContext(repository: RepositoryFiles, cache = new Manif
   return {
     configs,
     formerConfigs: [],
+    isBundle,
     references: Map.groupBy(references, ({ file }) => file),
     isIgnored: (path) => rules.findLast(({ matches }) => matches(path))?.negated === false,
     problems: isTooLong ? [...problems, tooLong] : problems,
@@ -107,9 +120,9 @@ export function isAlwaysChecked(path: string, context: CheckContext): boolean {
   return references.some(({ role }) => role.startsWith('secret-')) || isMarkedSecret(path, context)
 }
 
-/** Slipway's own output, and media and archives. */
+/** Cluster files, Slipway's schemas, and media and archives. */
 const NEVER_CHECKED =
-  /^clusters\/[^/]+\/(?:gitops\/|cluster\.ya?ml$)|^schema\/\w+\.schema\.json$|\.(?:png|jpe?g|gif|webp|ico|svg|pdf|woff2?|ttf|mp4|zip|t?gz|xz|zst)$/
+  /^clusters\/[^/]+\/cluster\.ya?ml$|^schema\/\w+\.schema\.json$|\.(?:png|jpe?g|gif|webp|ico|svg|pdf|woff2?|ttf|mp4|zip|t?gz|xz|zst)$/
 
 /**
  * The files to check after a change: the changed ones, and those that a changed file turns into a Secret.
@@ -127,7 +140,7 @@ export function filesToCheck(
       ({ from, role, file }) => paths.has(from) && (role.startsWith('secret-') || role === 'values') && all.has(file),
     )
   return [...new Set([...changed, ...inputs.map(({ file }) => file)])]
-    .filter((path) => !isSopsConfig(path) && (isAlwaysChecked(path, context) || !NEVER_CHECKED.test(path)))
+    .filter((path) => !isSopsConfig(path) && (isAlwaysChecked(path, context) || !(NEVER_CHECKED.test(path) || context.isBundle(path))))
     .sort()
 }
 

@@ -116,6 +116,10 @@ function variables(object: Fields): Found[number] {
 
 /** Keys below which, or with which, a chart expects the name of a Secret or of one of its keys. */
 const NAMES_A_SECRET = /existing|secretkeys|secretref|keyref|secretname|from|annotations|labels|mount/i
+/** An identity provider lists the claims of a token under its name, as in `id_token: [email, groups]`. */
+const isClaimList = (key: string, value: unknown): boolean =>
+  /^(?:id|access)_?token$/i.test(key) && Array.isArray(value) && value.every((name) => /^[a-z_]{1,40}$/.test(textAt(name)))
+const holdsNames = (key: string, value: unknown): boolean => NAMES_A_SECRET.test(key) || isClaimList(key, value)
 /** A switch, a number, a path, a sentence or the name of a key, rather than a credential. */
 const NOT_A_CREDENTIAL = /^(?:true|false|yes|no|none|null|auto|\d{1,5}[a-z]?|[/$].*|.*\s.*|[A-Z]+(?:_[A-Z]+)+)$/s
 
@@ -125,7 +129,7 @@ function helmValues(values: unknown): Found {
 
 /** Charts and containers have no schema for credentials, so only keys with an unambiguous name count. */
 function credentialsIn(values: unknown): readonly SecretValue[] {
-  return scalars(values, [], NAMES_A_SECRET).filter(
+  return scalars(values, [], holdsNames).filter(
     (one) =>
       isCredentialKey(one.path.at(-1) ?? '') &&
       (!NOT_A_CREDENTIAL.test(one.value) || literalDefaults(one.value).length > 0) &&
@@ -135,11 +139,11 @@ function credentialsIn(values: unknown): readonly SecretValue[] {
   )
 }
 
-function scalars(value: unknown, path: readonly string[], skipped?: RegExp): readonly SecretValue[] {
+function scalars(value: unknown, path: readonly string[], skipped?: typeof holdsNames): readonly SecretValue[] {
   if (Array.isArray(value)) return value.flatMap((item) => scalars(item, path, skipped))
   if (isFields(value))
     return Object.entries(value).flatMap(([key, field]) =>
-      skipped?.test(key) === true ? [] : scalars(field, [...path, key], skipped),
+      skipped?.(key, field) === true ? [] : scalars(field, [...path, key], skipped),
     )
   return typeof value === 'string' || typeof value === 'number' ? [{ path, value: String(value) }] : []
 }
