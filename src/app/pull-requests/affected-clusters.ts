@@ -1,6 +1,6 @@
 import { missingCredentialWarnings, orphanedCredentialWarnings } from '../../core/encrypted-secret.ts'
 import { bootstrappedByFlux, clusterFile, misnamedClusterFile, misnamedFile } from '../../core/layout.ts'
-import type { BundleChange } from '../../core/model/bundle.ts'
+import { type BundleChange, ownsBundle } from '../../core/model/bundle.ts'
 import type { StepDurations } from '../../core/planner/step-durations.ts'
 import { rootAccessChanges } from '../../core/policy/root-access.ts'
 import { storageClassWarnings } from '../../core/storage-class.ts'
@@ -114,7 +114,7 @@ export function planAffectedCluster(loaded: LoadedCluster): {
 } {
   const { tree, previous, headDifference, otherKeyType, mergedWith } = loaded
   // An invalid cluster file has problems of its own, and may describe that very Flux.
-  const mayInstall = loaded.derived.spec !== undefined && loaded.derived.spec.gitops.existing === undefined
+  const mayInstall = loaded.derived.spec !== undefined && ownsBundle(loaded.derived.spec)
   const bootstrapped = mayInstall ? bootstrappedByFlux(tree.cluster, [...tree.files.keys()]) : undefined
   const problems = bootstrapped === undefined ? loaded.problems : [...loaded.problems, bootstrapped]
   const { plan: _, ...withoutPlan } = loaded.derived

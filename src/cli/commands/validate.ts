@@ -5,6 +5,7 @@ import { visible } from '../../core/report/escape.ts'
 import { count } from '../../core/report/plan-summary.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
 import { clustersIn, openWorkspace, readBuildable, repositoryPaths } from '../workspace/clusters.ts'
+import { misreadInWorkspace } from '../workspace/engine-files.ts'
 import type { CommandSpec } from '../command.ts'
 
 export const validate: CommandSpec<{ readonly at?: string }> = {
@@ -23,7 +24,8 @@ export const validate: CommandSpec<{ readonly at?: string }> = {
         // A bundle is committed before a cluster is created.
         const isNew = (await workspace.paths(gitopsDirectory({ name: one.cluster }))).length === 0
         const { problems, warnings } = checkAdvisories(one, isNew)
-        return { ...one, problems: [...one.problems, ...problems], warnings }
+        const misread = await misreadInWorkspace(workspace, one.spec)
+        return { ...one, problems: [...one.problems, ...problems, ...misread], warnings }
       }),
     )
     for (const { cluster, warnings } of clusters)

@@ -1,6 +1,5 @@
 import { changesBundle } from '../../blueprint/blueprint.ts'
 import type { RepositoryFiles } from '../../core/manifests/model.ts'
-import { Problem } from '../../core/model/problem.ts'
 import { rootAccessChanges } from '../../core/policy/root-access.ts'
 import type { ManifestReview } from '../../core/report/manifests.ts'
 import { gitLine } from '../../forge/local/git.ts'
@@ -14,6 +13,7 @@ import {
   type Workspace,
   workspaceAt,
 } from './clusters.ts'
+import { readAvailable } from './engine-files.ts'
 
 /** How the workspace differs from the commit that a pull request would be compared with. */
 export interface BaseComparison {
@@ -94,19 +94,11 @@ async function filesOnDisk(
   const diff = await gitLine(workspace.copy.root, 'diff', '--name-only', '--no-renames', '-z', base, '--')
   const changed = new Set(diff?.split('\0'))
   const paths = await repositoryPaths(workspace)
-  const read = async (path: string): Promise<ReadonlyMap<string, string>> => {
-    try {
-      return await workspace.read([path])
-    } catch (error) {
-      if (error instanceof Problem) return new Map()
-      throw error
-    }
-  }
   return {
     files: new Map(
       paths.map((path) => [path, (changed.has(path) ? undefined : blobs.get(path)) ?? `modified ${path}`]),
     ),
     links: new Map([...links].filter(([path]) => !changed.has(path))),
-    read: async (requested) => new Map((await Promise.all(requested.map(read))).flatMap((texts) => [...texts])),
+    read: (requested) => readAvailable(workspace, requested),
   }
 }

@@ -140,7 +140,11 @@ export function filesToCheck(
       ({ from, role, file }) => paths.has(from) && (role.startsWith('secret-') || role === 'values') && all.has(file),
     )
   return [...new Set([...changed, ...inputs.map(({ file }) => file)])]
-    .filter((path) => !isSopsConfig(path) && (isAlwaysChecked(path, context) || !(NEVER_CHECKED.test(path) || context.isBundle(path))))
+    .filter(
+      (path) =>
+        !isSopsConfig(path) &&
+        (isAlwaysChecked(path, context) || !(NEVER_CHECKED.test(path) || context.isBundle(path))),
+    )
     .sort()
 }
 

@@ -118,7 +118,9 @@ function variables(object: Fields): Found[number] {
 const NAMES_A_SECRET = /existing|secretkeys|secretref|keyref|secretname|from|annotations|labels|mount/i
 /** An identity provider lists the claims of a token under its name, as in `id_token: [email, groups]`. */
 const isClaimList = (key: string, value: unknown): boolean =>
-  /^(?:id|access)_?token$/i.test(key) && Array.isArray(value) && value.every((name) => /^[a-z_]{1,40}$/.test(textAt(name)))
+  /^(?:id|access)_?token$/i.test(key) &&
+  Array.isArray(value) &&
+  value.every((name) => /^[a-z_]{1,40}$/.test(textAt(name)))
 const holdsNames = (key: string, value: unknown): boolean => NAMES_A_SECRET.test(key) || isClaimList(key, value)
 /** A switch, a number, a path, a sentence or the name of a key, rather than a credential. */
 const NOT_A_CREDENTIAL = /^(?:true|false|yes|no|none|null|auto|\d{1,5}[a-z]?|[/$].*|.*\s.*|[A-Z]+(?:_[A-Z]+)+)$/s

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { appendFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
-import { claim, kustomization } from '../../support/manifests.ts'
+import { claim, deployment, type Files, importedSpec, kustomization, REPOSITORY_URL } from '../../support/manifests.ts'
 import { slipway, temporaryRepository } from './console.ts'
 
 test('plan lists deleted data and changed mirrors against the default branch', async () => {
@@ -60,4 +60,29 @@ test('plan names the links in the apps directory, and fails closed when one chan
   expect(edited).not.toContain(`may delete the objects of ${link}`)
   rmSync(join(folder, link))
   expect(await plan()).toContain(`may delete the objects of ${link}`)
+})
+
+test("reviews the user's own tree from the import on, and rejects a cluster file that Flux would read", async () => {
+  using repository = temporaryRepository(REPOSITORY_URL)
+  const { folder, git } = repository
+  const write = (files: Files): void => {
+    for (const [path, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(folder, path)), { recursive: true })
+      writeFileSync(join(folder, path), text)
+    }
+  }
+  write({ 'k8s/pvc.yaml': claim(), 'k8s/web.yaml': deployment() })
+  git('add', '.')
+  git('commit', '-m', 'Add an app')
+  write({ 'clusters/home/cluster.yaml': importedSpec('flux', 'paths: [.]'), 'k8s/pvc.yaml': '' })
+  for (const argv of [['validate'], ['plan', '--facts', 'none']])
+    expect(await slipway(folder, argv)).toMatchObject({
+      status: 1,
+      out: expect.stringContaining('repository.engine-reads-spec'),
+    })
+  write({ '.sourceignore': '/clusters/home/cluster.yaml\n' })
+  expect((await slipway(folder, ['validate'])).status).toBe(0)
+  expect((await slipway(folder, ['plan', '--facts', 'none'])).out).toContain(
+    'merging deletes PersistentVolumeClaim default/photos',
+  )
 })
