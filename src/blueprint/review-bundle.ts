@@ -38,7 +38,9 @@ export async function compareBundles(
   const isInBundle = (path: string): boolean => path.startsWith(`${root}/`)
   const changed = change.changed.filter(isInBundle)
   const committed = changed.length === 0 ? [] : [...before.files.keys()].filter(isInBundle)
-  if (committed.length === 0 || now.spec?.lifecycle === 'destroy') return NO_CHANGES
+  // An imported cluster outlives `lifecycle: destroy`.
+  const isDestroyed = now.spec?.lifecycle === 'destroy' && now.spec.imported === undefined
+  if (committed.length === 0 || isDestroyed) return NO_CHANGES
   if (![...after.files.keys()].some(isInBundle))
     return { ...NO_CHANGES, notes: [`\`${root}\` is removed: a running engine reports an error, and prunes nothing`] }
   // One batch here saves a request for each level of references.

@@ -40,9 +40,9 @@ export function emptyAppsWarning(directory: string): string {
 }
 
 /**
- * False for an imported cluster without Slipway's engine. Its `gitops/` directory is then left alone: the user's engine
- * may sync it, and would prune whatever was removed from it.
+ * False for an imported cluster that has no engine of Slipway's, or is being forgotten. Its `gitops/` directory is then
+ * left alone: an engine may sync it, and would prune whatever was removed from it.
  */
-export function ownsBundle({ imported, gitops }: ClusterSpec): boolean {
-  return imported === undefined || gitops.engine !== 'none'
+export function ownsBundle({ imported, gitops, lifecycle }: ClusterSpec): boolean {
+  return imported === undefined || (gitops.engine !== 'none' && lifecycle !== 'destroy')
 }

@@ -69,3 +69,10 @@ test('refuses another CA once the import is recorded', async () => {
   await openAndPlan(h, { spec: importedFile(OWN_FLUX).replace(CA, OTHER_CA), branch: 'swap' })
   expect(comments().at(-1)).toContain('plan.other-cluster')
 })
+
+test('leaves the bundle as it is when the cluster is given up, because its engine keeps syncing', async () => {
+  const { h } = await imported('gitops: none', importedFacts({ recorded: CA }))
+  await merged(h, { spec: importedFile(FLUX, 'components: { cert-manager: {} }'), branch: 'add-flux' })
+  await merged(h, { spec: importedFile(FLUX, 'lifecycle: destroy'), branch: 'leave' })
+  expect(h.forge.text(h.forge.head('main'), 'clusters/home/gitops/components/cert-manager.yaml')).toBeDefined()
+})
