@@ -1,3 +1,4 @@
+import { valueAt } from '../../core/json.ts'
 import { secretsDirectory } from '../../core/layout.ts'
 import { type ManifestCache, ReviewParser } from '../../core/manifests/cache.ts'
 import { textAt } from '../../core/manifests/documents.ts'
@@ -69,6 +70,12 @@ export function withStubs(repository: RepositoryFiles, encrypted: readonly strin
   }
 }
 
+/** Empty if the Kustomization decrypts without naming a Secret, and `undefined` if it does not decrypt. */
+function decryptionSecretOf({ body }: ManifestObject): string | undefined {
+  const decryption = valueAt(body, 'spec', 'decryption')
+  return decryption === undefined ? undefined : textAt(decryption, 'secretRef', 'name')
+}
+
 /**
  * The files among `paths` that the user's own Flux decrypts with the Secret that the cluster file names. Others may be
  * for Talos or Ansible, or for a Kustomization with a key of its own.
@@ -84,11 +91,14 @@ export async function filesForClusterKey(
   if (target === undefined || secret === undefined || paths.length === 0) return []
   try {
     const files = withStubs(repository, paths.filter(isNamedEncrypted))
-    const routeOf = routesIn(await resolveManifests(files, target, new ReviewParser(cache)), target, context)
+    const resolved = await resolveManifests(files, target, new ReviewParser(cache))
+    const routeOf = routesIn(resolved, target, context)
+    // A Secret that no Kustomization names is the controller's default, from `--sops-age-secret`.
+    const reference = resolved.objects.some((object) => decryptionSecretOf(object) === secret) ? secret : ''
     return paths.filter((path) => {
       const route = routeOf(path)
       if (route?.engine !== 'flux') return false
-      return route.sync === undefined || textAt(route.sync.body, 'spec', 'decryption', 'secretRef', 'name') === secret
+      return route.sync === undefined || decryptionSecretOf(route.sync) === reference
     })
   } catch (error) {
     // The delivery check warns about it.

@@ -82,3 +82,13 @@ test("only files that Flux decrypts with the cluster's Secret need one of its ke
   expect((await add('talos/db.sops.yaml', other)).state).toBe('success')
   expect((await add('plain/db.sops.yaml', first)).comment).toContain('has no spec.decryption')
 })
+
+test("a Kustomization that names no Secret uses the controller's default", async () => {
+  const [own, other] = [await newAgeKey(), await newAgeKey()]
+  const h = await repository({ ...IMPORT, ...bootstrapped('decryption: { provider: sops }') })
+  const gitops = { engine: 'flux', recipients: [own.recipient] }
+  await (await enrolled(h)).facts({ ...emptyFacts('home'), gitops } as never)
+  await h.drain()
+  const { codes } = await propose(h, await encrypted('apps/photos/db.sops.yaml', other.recipient))
+  expect(codes).toEqual(['sops.recipient-missing'])
+})
