@@ -27,7 +27,7 @@ describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (for
     expect(plan).toContain('| `cp-1` | new on pve1: 2 cores, 4 GiB, 40 GiB disk | join |')
     expect(plan).toContain('| `w-1` `w-2` | new on pve1: 4 cores, 8 GiB, 60 GiB disk | join |')
     expect(plan).toContain(
-      `**Next:** merge this ${site.forge.kind === 'gitlab' ? 'merge' : 'pull'} request to apply the plan.`,
+      `Then merge this ${site.forge.kind === 'gitlab' ? 'merge' : 'pull'} request to apply the plan.`,
     )
 
     const { headSha } = await site.forge.pull(REPOSITORY, pull.number)
@@ -140,7 +140,7 @@ describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (for
     const files = { [FILE]: more(site.spec, 9) }
     const pull = await site.openPullRequest(files, { author: 'mallory', from: fork.fullName })
     const plan = await site.plan(pull)
-    expect(plan).toContain('a new cluster of 10 machines')
+    expect(plan).toMatch(/^### `home`: adds \d machines.*\(from a fork, not planned\)$/m)
     expect(plan).not.toContain('facts')
     await site.forge.webhooksSettled()
     expect((await site.forge.pull(REPOSITORY, pull.number)).headSha).toBe(pull.headSha)

@@ -78,7 +78,7 @@ async function loadView(
       facts,
       spec: inspection?.spec,
       drift: currentDrift(document, job, inspection),
-      backup: inspection?.spec && facts && backupState(inspection.spec, facts.facts),
+      backup: inspection?.spec && facts && backupState(inspection.spec, facts.facts, job?.since),
       problem: isApplied(document, job) ? inspection?.problem : undefined,
     }
   } catch (error) {

@@ -72,7 +72,7 @@ export const watchClusterTask: TaskDefinition<ClusterKey> = {
       return at !== undefined && at <= now
     }
     const drift = currentDrift(cluster, job, inspection)
-    const backup = facts && inspection?.spec && backupState(inspection.spec, facts)
+    const backup = facts && inspection?.spec && backupState(inspection.spec, facts, job?.since)
     const certificates = certificateRows(name, facts)
     const rotated = rows.filter((row) => row.state === 'in use' && !certificates.some(({ what }) => what === row.what))
     const volumes = volumeEvents(name, facts?.kubernetes?.volumes?.released ?? [], now)

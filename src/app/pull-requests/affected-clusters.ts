@@ -10,6 +10,8 @@ import { affectedClusters, type ClusterTree } from '../repository/cluster-tree.t
 import type { Derived } from '../repository/derive-cluster.ts'
 import type { KeyTypeMismatch } from '../deploy-keys/deploy-key-records.ts'
 import type { RunnerObjections } from '../runners/runner-denials.ts'
+import { type Claim, newClaims } from './competing-claims.ts'
+import { type SpecReport, specReport } from './spec-report.ts'
 
 /** A cluster that a pull request touches. */
 export type AffectedCluster = { readonly cluster: string } & (
@@ -42,6 +44,8 @@ export type AffectedCluster = { readonly cluster: string } & (
       /** The base branch, if the plan includes its newer changes to the cluster file. */
       readonly mergedWith?: string
       readonly objections?: RunnerObjections
+      readonly report?: SpecReport
+      readonly claims?: readonly Claim[]
     }
   | { readonly kind: 'removed' }
 )
@@ -137,6 +141,8 @@ export function planAffectedCluster(loaded: LoadedCluster): {
       ...(orphanedCredentials !== undefined && { orphanedCredentials }),
       ...(changedClasses !== undefined && { changedClasses }),
       ...(otherKeyType && { otherKeyType }),
+      ...(spec && { report: specReport(derived, previous, loaded.specChanged === false) }),
+      ...(spec && loaded.specChanged === true && { claims: newClaims(previous?.spec, spec) }),
       ...(loaded.objections && { objections: loaded.objections }),
       ...(rootChanges.length > 0 && { rootChanges, unapproved }),
       bundleChanges: loaded.baseDifference?.changes ?? [],

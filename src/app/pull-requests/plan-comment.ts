@@ -21,6 +21,8 @@ export function planComment(input: {
   /** Markdown shown above the plans: secrets, policy changes and why nothing was planned. May be empty. */
   readonly preamble: string
   readonly manifests: readonly ManifestReview[]
+  /** Further warnings for a cluster's section. */
+  readonly warnings: (cluster: string) => readonly string[]
   readonly rules: LoadedPolicy
   /** The proposed policy, if the pull request changes it. Plans must satisfy both. */
   readonly proposedPolicy: LoadedPolicy | undefined
@@ -69,7 +71,8 @@ export function planComment(input: {
       ...(entry.values && { values: entry.values }),
       ...manifests,
       ...(entry.rootChanges && { rootChanges: entry.rootChanges }),
-      ...warningsOf(entry),
+      ...entry.report,
+      ...warningsOf(entry, input.warnings(cluster)),
       ...(entry.objections && { denied: entry.objections.denied }),
       ...(mergedWith !== undefined && { mergedWith }),
       next: nextOf(pull, rules, proposed, derived, entry.unapproved ?? []),
@@ -98,19 +101,23 @@ function truncationVariants(text: string): readonly (() => string)[] {
 const SEPARATOR_CHARACTERS = '\n---\n\n'.length
 
 /** An overdue backup or a key type mismatch does not affect the plan, but the reviewer should know. */
-function warningsOf({
-  derived: { cluster, spec, facts, plan },
-  otherKeyType,
-  rootChanges,
-  emptyApps,
-  missingCredentials,
-  orphanedCredentials,
-  changedClasses,
-  objections,
-}: Extract<AffectedCluster, { readonly kind: 'planned' }>): { readonly warnings?: readonly string[] } {
+function warningsOf(
+  {
+    derived: { cluster, spec, facts, plan },
+    otherKeyType,
+    rootChanges,
+    emptyApps,
+    missingCredentials,
+    orphanedCredentials,
+    changedClasses,
+    objections,
+  }: Extract<AffectedCluster, { readonly kind: 'planned' }>,
+  others: readonly string[],
+): { readonly warnings?: readonly string[] } {
   const state = spec === undefined || facts === undefined ? undefined : backupState(spec, facts.facts)
   const warnings = [
     ...(objections?.configErrors ?? []),
+    ...others,
     ...(spec && rootChanges ? plainHttpNotes(spec).filter((note) => plan?.notes?.includes(note) !== true) : []),
     ...(emptyApps === undefined ? [] : [emptyAppsWarning(emptyApps)]),
     ...(missingCredentials === undefined ? [] : [missingCredentials]),

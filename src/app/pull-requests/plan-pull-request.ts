@@ -13,7 +13,7 @@ import { reportDataLoss, reportManifestsOnly } from '../../core/report/manifests
 import { reportPolicyChange } from '../../core/report/policy.ts'
 import { problemList } from '../../core/report/problem.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
-import { reportSecrets } from '../../core/report/secrets.ts'
+import { firstRecipientsNote, reportSecrets } from '../../core/report/secrets.ts'
 import type { PullRequest, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
 import { schedulePublish } from '../publish/publish.ts'
@@ -33,6 +33,7 @@ import { buildCheck } from './plan-check.ts'
 import { planComment } from './plan-comment.ts'
 import { planHead, type PlannedHead, withBundles } from './plan-head.ts'
 import { lossKeys } from './review-objects.ts'
+import { type Competitor, competitors, competitorWarnings, updateCompetitors } from './competing-claims.ts'
 
 /**
  * Branches of the pull requests that Slipway opens. It writes to them only once: its commit on top of a user's would
@@ -88,17 +89,35 @@ export async function planPullRequest(
     const review = await reviewDeletions(app, planned, before?.value)
     if (review?.decision.state === 'cooling-off')
       await scheduleTask(app, endCoolingOffTask, { repo, number }, review.decision.until)
-    const built = await buildDocument(app, info, { ...pull, head }, { ...planned, review }, before?.value, committed)
+    const claims = pull.fork ? [] : planned.clusters.flatMap((one) => (one.kind === 'planned' && one.claims) || [])
+    const rivals = await competitors(app, repo, number, claims)
+    const built = await buildDocument(
+      app,
+      info,
+      { ...pull, head },
+      { ...planned, review, rivals },
+      before?.value,
+      committed,
+    )
     const { rerunId: asked } = options
     const document = asked === undefined ? built : { ...built, check: { ...built.check, asked } }
     const expiresAt = after(document.plannedAt, RETENTION_MS)
     if ((await app.store.put(key, document, before?.version, { expiresAt })) === undefined) continue
     if (!pull.fork) {
       const { plannedAt } = document
-      const open: OpenPullRequestDocument = { number, plannedAt, clusters: Object.keys(document.clusters) }
-      await updateDocument<OpenPullRequestDocument>(app.store, keys.openPullRequest(repo, number), () => open, {
-        expiresAt,
-      })
+      const open: OpenPullRequestDocument = {
+        number,
+        plannedAt,
+        clusters: Object.keys(document.clusters),
+        ...(claims.length > 0 && { claims }),
+      }
+      let former: OpenPullRequestDocument | undefined
+      const replace = (known: typeof former): OpenPullRequestDocument => {
+        former = known
+        return open
+      }
+      await updateDocument(app.store, keys.openPullRequest(repo, number), replace, { expiresAt })
+      await updateCompetitors(app, repo, number, { before: former?.claims, now: claims }, rivals)
     }
     return schedulePublish(app, { repo, kind: 'plan', number })
   }
@@ -177,7 +196,7 @@ async function buildDocument(
   app: App,
   info: RepoInfo,
   pull: PullRequest,
-  planned: PlannedHead & { readonly review: DeletionReview | undefined },
+  planned: PlannedHead & { readonly review: DeletionReview | undefined; readonly rivals: readonly Competitor[] },
   before: PullRequestDocument | undefined,
   committed: string | undefined,
 ): Promise<PullRequestDocument> {
@@ -194,11 +213,16 @@ async function buildDocument(
       objects.length + notes.length > 0 && !clusters.some((one) => one.cluster === cluster),
   )
   const misread = manifests.flatMap(({ problems = [] }) => problems)
+  // The first recipients gain access to no existing secret, so they are a note in a plan and not an alert above it.
+  const mentionsKeys =
+    secrets.firstRecipients === true && !pull.fork
+      ? clusters.find((one) => one.kind === 'planned' && one.derived.plan !== undefined)?.cluster
+      : undefined
   const first = [
     review === undefined ? '' : reportDataLoss(manifests, plainText(describeDecision(review.decision), Infinity)),
     ...(unplanned === undefined ? [] : [`### Nothing was planned\n\n${problemList([unplanned])}\n`]),
     misread.length === 0 ? '' : `### Merging would stop the GitOps engine\n\n${problemList(misread)}\n`,
-    reportSecrets(secrets),
+    reportSecrets(mentionsKeys === undefined ? secrets : { ...secrets, added: [] }),
     uncommitted === undefined ? '' : `### The bundle was not committed\n\n${problemList([uncommitted])}\n`,
     ...(policy.policy && proposed?.policy
       ? [reportPolicyChange(policy.policy, proposed.policy, pullRequestPrefix(pull.repo.forge))]
@@ -212,6 +236,10 @@ async function buildDocument(
           clusters,
           manifests,
           preamble: first.join('\n'),
+          warnings: (cluster) => [
+            ...competitorWarnings(info, cluster, planned.rivals),
+            ...(cluster === mentionsKeys ? [firstRecipientsNote(secrets)] : []),
+          ],
           rules: policy,
           proposedPolicy: proposed,
           bundleCommit,

@@ -104,6 +104,7 @@ async function reviewChange(
   const owners = pull.fork ? new Map() : await fileOwners(app, info, marked, { clusters, repository: after, context })
   const found = await auditFiles(app, info, { commit: pull.head, base, context, paths, owners })
   const delivered = await checkDelivery(found.encrypted ?? [], clusters, after, context, app.manifestCache)
+  const recipients = recipientChanges(formerConfigs, context.configs)
   return {
     problems: [
       ...context.problems.filter(({ file }) => isRelevant(file, [...changed, ...marked])),
@@ -115,7 +116,8 @@ async function reviewChange(
     partly: found.partly,
     renames: found.renames,
     unread: found.unread + Math.max(0, others.length - MAX_FILES),
-    ...recipientChanges(formerConfigs, context.configs),
+    ...recipients,
+    firstRecipients: recipients.added.length > 0 && ![...before.files.keys()].some(isSopsConfig),
   }
 }
 

@@ -109,7 +109,15 @@ const MergeQueueDocument = z.object({ check: StoredCheck })
 export type MergeQueueDocument = Infer<typeof MergeQueueDocument>
 
 /** An index entry for an open pull request that is not from a fork; every poll reads these. `open-pull/…` */
-const OpenPullRequestDocument = z.object({ number: z.int(), plannedAt: Timestamp, clusters: Names })
+const OpenPullRequestDocument = z.object({
+  number: z.int(),
+  plannedAt: Timestamp,
+  clusters: Names,
+  /** The addresses and VM IDs that it starts to use. */
+  claims: z
+    .array(z.object({ cluster: z.string(), connection: z.string().exactOptional(), what: z.string() }))
+    .exactOptional(),
+})
 export type OpenPullRequestDocument = Infer<typeof OpenPullRequestDocument>
 
 /** Approvals given after the merge. They cover this plan and later ones that are no riskier. */

@@ -3,7 +3,7 @@ import type { RepoRef } from '../../ports/forge.ts'
 import { after, type App } from '../app.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { syncDefaultBranch } from './sync-default-branch.ts'
-import { keys, RETENTION_MS, type PullRequestDocument } from '../state/documents.ts'
+import { keys, RETENTION_MS, type OpenPullRequestDocument, type PullRequestDocument } from '../state/documents.ts'
 import { recordMerged } from '../pull-requests/record-merged.ts'
 import { loadPullRequest, planPullRequest, type PlanOptions } from '../pull-requests/plan-pull-request.ts'
 import { schedulePublish } from '../publish/publish.ts'
@@ -11,6 +11,7 @@ import { continueRotationsAwaiting } from '../rotation/continue-rotations.ts'
 import { StoredRepo } from '../state/document-parts.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
 import { abandonPlan } from '../pull-requests/abandon-plan.ts'
+import { REPLAN_PULL_REQUEST, updateCompetitors } from '../pull-requests/competing-claims.ts'
 
 const PullRequestKey = z.object({ repo: StoredRepo, number: z.int() })
 type PullRequestKey = z.infer<typeof PullRequestKey>
@@ -25,7 +26,7 @@ export const syncPullRequestTask: TaskDefinition<PullRequestKey> = {
 /** Plans an open pull request again, because the facts have changed. */
 export const replanPullRequestTask: TaskDefinition<PullRequestKey> = {
   ...syncPullRequestTask,
-  name: 'replan-pull-request',
+  ...REPLAN_PULL_REQUEST,
   run: (app, { repo, number }) => planPullRequest(app, repo, number, { force: true }),
 }
 
@@ -48,8 +49,9 @@ export async function syncPullRequest(
     (current) => (current && current.state !== pull.state ? { ...current, state: pull.state } : undefined),
     { expiresAt: after(await app.store.now(), RETENTION_MS) },
   )
-  const open = await app.store.get(keys.openPullRequest(repo, number))
+  const open = await app.store.get<OpenPullRequestDocument>(keys.openPullRequest(repo, number))
   if (open) await app.store.delete(open.key, open.version)
+  await updateCompetitors(app, repo, number, { before: open?.value.claims })
   if (document) await schedulePublish(app, { repo, kind: 'plan', number })
   await continueRotationsAwaiting(app, repo, number)
   if (pull.state === 'merged') await syncDefaultBranch(app, repo)

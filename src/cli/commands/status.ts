@@ -26,6 +26,7 @@ import { printPods } from '../status/pods.ts'
 import { table } from '../output/table.ts'
 import { volumesText } from '../output/volumes.ts'
 import { describeDetached } from '../../core/model/detached.ts'
+import { rootAccessNotes } from '../../core/policy/root-access.ts'
 
 export const status: CommandSpec<StatusOptions> = {
   arguments: '[cluster...]',
@@ -82,6 +83,8 @@ interface Inspection {
   readonly cluster: string
   readonly facts?: Facts
   readonly plan?: Plan
+  /** Notes about what a run would install, which say nothing about the cluster's state. */
+  readonly planOnlyNotes?: readonly string[]
   readonly drift?: DriftReport
   readonly backup?: BackupState
   readonly problems: readonly ProblemFields[]
@@ -109,6 +112,7 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
     facts,
     ...backupInfo,
     ...planned,
+    planOnlyNotes: rootAccessNotes(spec, true),
     ...(drift && { drift }),
     problems: [...planned.problems, ...(failure === undefined ? [] : [failure])],
   }
@@ -140,13 +144,16 @@ function unknownState(machines: readonly string[]): ProblemFields {
   }
 }
 
-function statusText({ cluster, facts, plan, drift, backup, problems }: Inspection): string {
+function statusText({ cluster, facts, plan, planOnlyNotes = [], drift, backup, problems }: Inspection): string {
   if (facts?.detached !== undefined) return `· ${describeDetached(cluster, facts.detached.since)}\n`
   const backupInfo = backup === undefined ? '' : backupLine(backup, cluster)
   const volumes = facts?.kubernetes?.volumes
   const volumeInfo = facts && volumes ? volumesText(cluster, volumes, Date.parse(facts.takenAt)) : ''
   const state = `${facts === undefined ? '' : clusterState(facts)}${backupInfo}${volumeInfo}`
-  const notes = (plan?.notes ?? []).map((note) => `! ${visible(note)}\n`).join('')
+  const notes = (plan?.notes ?? [])
+    .filter((note) => !planOnlyNotes.includes(note))
+    .map((note) => `! ${visible(note)}\n`)
+    .join('')
   const output = `${state}${notes}${problems.length === 0 ? '' : terminalProblems(problems)}`
   if (problems.length > 0 && plan === undefined) return output
   if (drift !== undefined) return `${output}${driftText(cluster, drift)}`

@@ -22,11 +22,17 @@ interface BackupSchedule {
   readonly backup?: { readonly etcd: { readonly schedule: string; readonly s3?: unknown } }
 }
 
-/** Returns `undefined` if the cluster does not exist yet or has no backup schedule. */
-export function backupState(spec: BackupSchedule, facts: Facts): BackupState | undefined {
-  const due = spec.backup === undefined ? undefined : lastTime(spec.backup.etcd.schedule, Date.parse(facts.takenAt))
-  if (due === undefined || facts.kubernetes === undefined) return undefined
+/**
+ * Returns `undefined` if the cluster does not exist yet or has no backup schedule.
+ * @param lastRun - When the cluster's latest job changed state. The first backup follows the run that creates the
+ * cluster or turns backups on, so it is not due before that.
+ */
+export function backupState(spec: BackupSchedule, facts: Facts, lastRun?: Instant): BackupState | undefined {
+  const scheduled =
+    spec.backup === undefined ? undefined : lastTime(spec.backup.etcd.schedule, Date.parse(facts.takenAt))
+  if (scheduled === undefined || facts.kubernetes === undefined) return undefined
   const newest = facts.backup?.newest?.takenAt
+  const due = newest === undefined && lastRun !== undefined ? Math.max(scheduled, Date.parse(lastRun)) : scheduled
   const copied = facts.backup?.copied
   const late = Date.parse(facts.takenAt) - due > GRACE_MS
   const isMissing = (latest: Instant | undefined): boolean => late && (latest === undefined || Date.parse(latest) < due)

@@ -103,7 +103,15 @@ function toPlan(context: PlanContext, draft: PlanDraft): Plan {
   const { steps } = draft
   // These steps download software or give keys access.
   const installs = steps.some(({ step }) => hasRole(step.kind, 'prepare', 'install', 'upgrade'))
-  const notes = [...planNotes(context), ...(installs ? rootAccessNotes(context.spec) : [])]
+  const notes = [
+    ...planNotes(context),
+    ...(installs
+      ? rootAccessNotes(
+          context.spec,
+          steps.some(({ step }) => step.kind === 'create-vm'),
+        )
+      : []),
+  ]
   return finalizePlan({
     cluster: context.spec.name,
     specDigest: digestSpec(context.spec),

@@ -90,9 +90,12 @@ const NOTE_SUBJECTS = {
   package: 'These additional packages are installed as root',
 }
 
-/** Plan notes that name the mirrors, keys and packages in effect, and the mirrors without TLS. */
-export function rootAccessNotes(spec: ClusterSpec): readonly string[] {
-  const settings = rootSettings(spec)
+/**
+ * Plan notes that name the mirrors, keys and packages in effect, and the mirrors without TLS.
+ * @param createsMachines - Keys are installed only when a machine is created.
+ */
+export function rootAccessNotes(spec: ClusterSpec, createsMachines: boolean): readonly string[] {
+  const settings = rootSettings(spec).filter(({ type }) => createsMachines || type !== 'key')
   const list = (texts: readonly string[]): string =>
     [...new Set(texts)].map((text) => `\`${text.replaceAll('`', "'")}\``).join(', ')
   const named = Object.entries(NOTE_SUBJECTS).flatMap(([type, subject]) => {

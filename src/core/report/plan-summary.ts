@@ -1,6 +1,7 @@
 import type { Destruction, Plan } from '../model/plan.ts'
 import { IMPACTS, type Impact, type PlannedStep, moreDisruptive, stepDefinition } from '../model/step.ts'
 import { importHeadline } from './imported.ts'
+import { minorOf } from '../catalog/catalog.ts'
 
 /** A plan without the step payloads, which reports do not need. */
 export type PlanView = Omit<Plan, 'steps'> & { readonly steps: readonly Omit<PlannedStep, 'step'>[] }
@@ -51,7 +52,21 @@ export function headline(
     phrases.push(lost === 0 ? 'the cluster is destroyed' : `the cluster is destroyed with ${count(lost, 'machine')}`)
   else if (lost === 0 && (beyond.losses === true || plan.destroys.length > 0)) phrases.push('no machine is destroyed')
   else phrases.push(lost === 0 ? 'nothing is destroyed' : `${lost} ${lost === 1 ? 'is' : 'are'} destroyed`)
-  return phrases.join(', ')
+  return [...upgradePhrase(plan.machines), ...phrases].join(', ')
+}
+
+/** Read from the machines' summaries, because stored plans keep no step payloads. */
+function upgradePhrase(machines: PlanView['machines']): readonly string[] {
+  for (const { summary } of machines) {
+    const [, name, from, to] = /\b(Kubernetes|K3s) (\d[\w.+-]*) → (\d[\w.+-]*)/.exec(summary) ?? []
+    if (from !== undefined && to !== undefined) return [`${name} ${versionChange(from, to)}`]
+  }
+  return []
+}
+
+/** `1.36 → 1.37`, or both whole versions for a patch release. */
+export function versionChange(from: string, to: string): string {
+  return minorOf(from) === minorOf(to) ? `${from} → ${to}` : `${minorOf(from)} → ${minorOf(to)}`
 }
 
 const CHANGES: readonly (readonly [Impact, one: string, many: string])[] = [

@@ -23,6 +23,14 @@ import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.t
 import type { ValuesChange } from '../values.ts'
 import { describeUnchangedSpec, valuesSection } from './bundle-causes.ts'
 import { denialSection, type RunnerDenials } from './denials.ts'
+import {
+  type ComponentChange,
+  componentPhrases,
+  componentSection,
+  type SpecChanges,
+  specPhrases,
+  specSection,
+} from './spec-changes.ts'
 
 /** What the user must do to apply the plan. The policy decides it, and the `Next:` line shows it. */
 export type Next =
@@ -53,6 +61,11 @@ export interface ClusterPlanReport {
     readonly sameSpec?: boolean
   }
   readonly values?: readonly ValuesChange[]
+  /** Keys below `values` that hold a credential. If there is one, the comment quotes neither values nor the bundle. */
+  readonly plaintextValues?: readonly string[]
+  readonly components?: readonly ComponentChange[]
+  /** Set if the default branch has this cluster already: how its file changes. */
+  readonly existing?: SpecChanges
   /** What changes among the user's own objects. Data loss is reported above all plans. */
   readonly manifests?: ManifestReview
   /** Changed mirrors, keys and packages: one clause each. */
@@ -104,8 +117,14 @@ export function planTitle(report: ClusterPlanReport): string {
   const { cluster, plan, problems, removed, manifests, rootChanges, bundle } = report
   if (removed === true) return `${cluster}: no longer managed, machines keep running`
   if (plan === undefined) return `${cluster}: ${count(problems.length, 'problem')}, no plan`
+  const { existing, components = [] } = report
+  const phrases = existing === undefined ? [] : componentPhrases(components)
+  if (existing !== undefined && report.next.kind === 'fork') {
+    const all = [...specPhrases(existing), ...phrases]
+    return `${cluster}: ${all.length === 0 ? 'changes to an existing cluster' : all.join(', ')} (from a fork, not planned)`
+  }
   const changes = manifests !== undefined || rootChanges !== undefined || (bundle?.changes.length ?? 0) > 0
-  return `${cluster}: ${headline(plan, { changes, losses: (manifests?.losses.length ?? 0) > 0 })}`
+  return `${cluster}: ${[...phrases, headline(plan, { changes, losses: (manifests?.losses.length ?? 0) > 0 })].join(', ')}`
 }
 
 function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): string {
@@ -121,7 +140,7 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
       title,
       `This ${noun} deletes the cluster file. Slipway stops managing the cluster, and **no machine is changed**.`,
       ...objects,
-      footer(report, input),
+      footer(report, input, plan?.digest),
     ].join('\n\n')
   if (plan === undefined)
     return [
@@ -129,8 +148,30 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
       problemList(problems),
       ...objects,
       '**Next:** push a fix. Slipway plans again on every push.',
-      footer(report, input),
+      footer(report, input, undefined),
     ].join('\n\n')
+  const quotes = depth === 'everything' && input.plaintextValues === undefined
+  const fileChanges = [
+    componentSection(input.components ?? []),
+    valuesSection(input.values ?? [], quotes),
+    plaintextWarning(input),
+    bundle?.sameSpec === true ? describeUnchangedSpec(bundle.changes) : '',
+    ...objects,
+    ...(bundle === undefined || depth === 'summary' ? [] : [bundleSection(bundle, quotes)]),
+  ]
+  // A fork is planned without facts, and that plan would build the cluster from nothing.
+  if (input.existing !== undefined && input.next.kind === 'fork')
+    return [
+      title,
+      specSection(input.existing),
+      rootSection(input.rootChanges ?? []),
+      ...fileChanges,
+      ...warningLines(input.warnings ?? []),
+      `**Next:** this ${noun} comes from a fork, so only its files were checked, without contacting a runner. It is planned against the real machines after the merge.`,
+      footer(report, input, undefined),
+    ]
+      .filter((part) => part !== '')
+      .join('\n\n')
   return [
     title,
     ...destroys(plan),
@@ -139,22 +180,29 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     openingParagraph(plan, input.durations ?? {}),
     ...(plan.steps.length === 0 ? [] : [table(plan, depth)]),
     ...(depth === 'everything' || depth === 'without contents' ? [steps(plan)] : []),
-    valuesSection(input.values ?? [], depth === 'everything'),
-    bundle?.sameSpec === true ? describeUnchangedSpec(bundle.changes) : '',
-    ...objects,
-    ...(bundle === undefined || depth === 'summary' ? [] : [bundleSection(bundle, depth)]),
+    ...fileChanges,
     ...(depth === 'summary' || plan.steps.length === 0 ? [] : [explainOrder(plan, input.durations ?? {})]),
     ...(depth === 'everything'
       ? []
       : [`*Omitted to fit the comment size limit: ${OMITTED[depth]}. Run \`slipway plan\` for the full plan.*`]),
-    ...[...(plan.notes ?? []), ...(input.warnings ?? [])].map(
-      (warning) => `⚠ ${plainText(warning, MAX_WARNING_TEXT)}.`,
-    ),
+    ...warningLines([...(plan.notes ?? []), ...(input.warnings ?? [])]),
     `**Next:** ${nextLine(input, noun)}`,
-    footer(report, input),
+    footer(report, input, plan.digest),
   ]
     .filter((part) => part !== '')
     .join('\n\n')
+}
+
+function warningLines(warnings: readonly string[]): readonly string[] {
+  return warnings.map((warning) => `⚠ ${plainText(warning, MAX_WARNING_TEXT)}.`)
+}
+
+/** Warns only in the pull request that changes those values. */
+function plaintextWarning({ plaintextValues = [], values = [] }: ClusterPlanReport): string {
+  const keys = plaintextValues.filter((key) => values.some(({ field }) => `${key}.`.startsWith(`${field}.`)))
+  if (keys.length === 0) return ''
+  const names = keys.slice(0, MAX_NAMED).map((key) => inlineCode(key))
+  return `⚠ **There seems to be an unencrypted credential in ${joinWithAnd(names)}.** It is not repeated here, but it stays in the Git history. Rotate it, put the new one in an encrypted Secret (\`slipway secrets new\`), and refer to that Secret.`
 }
 
 const OMITTED: Readonly<Record<Exclude<Depth, 'everything'>, string>> = {
@@ -289,7 +337,7 @@ function steps(plan: PlanView): string {
   )
 }
 
-function bundleSection(bundle: NonNullable<ClusterPlanReport['bundle']>, depth: Depth): string {
+function bundleSection(bundle: NonNullable<ClusterPlanReport['bundle']>, withContents: boolean): string {
   const name = { none: 'GitOps', flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' }[bundle.engine]
   const counts = (['added', 'changed', 'removed'] as const)
     .map((change) => [bundle.changes.filter((c) => c.change === change).length, change] as const)
@@ -299,15 +347,15 @@ function bundleSection(bundle: NonNullable<ClusterPlanReport['bundle']>, depth: 
   const list = bundle.changes.map(({ path, change }) => {
     const heading = `${change} ${inlineCode(path)}`
     const content = bundle.files.get(path)
-    return depth === 'everything' && content !== undefined && change !== 'removed'
+    return withContents && content !== undefined && change !== 'removed'
       ? `${heading}\n\n${fenced(content, path.endsWith('.yaml') ? 'yaml' : '')}`
-      : depth === 'everything'
+      : withContents
         ? heading
         : `- ${heading}`
   })
   const commit =
     bundle.commit === undefined ? '' : `Committed to this branch in ${inlineCode(bundle.commit.slice(0, 7))}.\n\n`
-  return folded(`${name} bundle: ${counts.join(', ')}`, commit + list.join(depth === 'everything' ? '\n\n' : '\n'))
+  return folded(`${name} bundle: ${counts.join(', ')}`, commit + list.join(withContents ? '\n\n' : '\n'))
 }
 
 const JOINS = /^join-(?:node|k3s)\//
@@ -340,11 +388,25 @@ function explainOrder(plan: PlanView, durations: StepDurations): string {
 }
 
 function nextLine(input: ClusterPlanReport, noun: string): string {
-  const isDenied = (input.denied?.length ?? 0) > 0 && input.next.kind !== 'blocked'
-  const line = `${isDenied ? 'edit `runner.yaml` as shown above; the runner rereads it, and this comment is updated. Then ' : ''}${nextAfterApproval(input, noun)}`
+  const line = [...stepsBeforeMerge(input), nextAfterApproval(input, noun)].join(' Then ')
   return (input.manifests?.losses.length ?? 0) > 0 && input.next.kind !== 'fork' && input.next.kind !== 'blocked'
     ? `review the deletions above. Once the check passes, ${line}`
     : line
+}
+
+function stepsBeforeMerge({ plan, next, facts, existing, denied = [] }: ClusterPlanReport): readonly string[] {
+  if (next.kind === 'fork' || next.kind === 'blocked' || plan?.steps.length === 0) return []
+  // A runner inspects only the clusters of the default branch.
+  const inspect =
+    existing === undefined
+      ? 'run `slipway doctor` on this branch, on the runner, because no runner has inspected this cluster yet.'
+      : 'wait until a runner has inspected this cluster, which updates this comment. This plan assumes that nothing exists yet.'
+  return [
+    ...(denied.length > 0
+      ? ['edit `runner.yaml` as shown above; the runner rereads it, and this comment is updated.']
+      : []),
+    ...(facts === undefined ? [inspect] : []),
+  ]
 }
 
 function nextAfterApproval({ plan, next, bundle, manifests }: ClusterPlanReport, noun: string): string {
@@ -372,9 +434,13 @@ function nextAfterApproval({ plan, next, bundle, manifests }: ClusterPlanReport,
   }
 }
 
-function footer({ commit, now, docsUrl }: PlanReport, { plan, facts, next, mergedWith }: ClusterPlanReport): string {
+function footer(
+  { commit, now, docsUrl }: PlanReport,
+  { facts, next, mergedWith }: ClusterPlanReport,
+  digest: string | undefined,
+): string {
   const parts = [
-    ...(plan === undefined ? [] : [`plan \`${plan.digest.slice(0, 8)}\``]),
+    ...(digest === undefined ? [] : [`plan \`${digest.slice(0, 8)}\``]),
     `commit ${inlineCode(commit.slice(0, 7))}${mergedWith === undefined ? '' : ` merged with ${inlineCode(mergedWith)}`}`,
     ...(next.kind === 'fork' ? [] : [describeFacts(facts, now)]),
     ...(docsUrl === undefined ? [] : [`[how to read this plan](${encodeURI(docsUrl)})`]),

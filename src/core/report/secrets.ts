@@ -13,6 +13,8 @@ export interface SecretsReview {
   /** Display names of the recipients that are added to or removed from `.sops.yaml`. */
   readonly added: readonly string[]
   readonly removed: readonly string[]
+  /** `added` comes from the repository's first `.sops.yaml`. */
+  readonly firstRecipients?: boolean
   /** Files that are fixed as `problems` describe, not by encrypting the whole file. */
   readonly partly: readonly string[]
   /** Maps plaintext files that match no creation rule to names that do. */
@@ -64,6 +66,15 @@ export function reportSecrets(review: SecretsReview): string {
         ]),
   ]
   return parts.length === 0 ? '' : `${parts.join('\n\n')}\n`
+}
+
+/** Without final punctuation. */
+export function firstRecipientsNote({ added }: SecretsReview): string {
+  const more = added.length > MAX_NAMED ? ` and ${added.length - MAX_NAMED} more` : ''
+  return `The new \`.sops.yaml\` encrypts secrets to ${added
+    .slice(0, MAX_NAMED)
+    .map((name) => `\`${name.replaceAll('`', "'")}\``)
+    .join(', ')}${more}`
 }
 
 function leakInstructions(

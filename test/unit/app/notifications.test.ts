@@ -134,8 +134,13 @@ test('reports an overdue backup once while no newer one is taken', async () => {
   await merged(h, { spec })
   const { backup: _, ...facts } = await finishRun(h, runner, spec)
   await upload(facts)
+  // The schedule was last due before the cluster existed.
+  expect(phone.of('backup.overdue')).toEqual([])
+  await upload(facts, HOUR_MS)
   await upload(facts, 24 * HOUR_MS)
-  expect(phone.of('backup.overdue')).toMatchObject([{ cluster: 'home' }])
+  expect(phone.of('backup.overdue')).toMatchObject([
+    { cluster: 'home', text: expect.stringContaining('since 2026-11-21 12:00') },
+  ])
 })
 
 test('reports certificates and keys when their dates arrive, without new facts', async () => {

@@ -244,8 +244,12 @@ test('shows an overdue backup in the list and on the cluster page', async () => 
   const { recipient } = await newAgeKey()
   const spec = `${homeSpec()}  backup: { etcd: { schedule: '0 3 * * *', recipients: [${recipient}] } }\n`
   await merged(h, { spec })
-  await finishRun(h, runner, spec)
+  const facts = await finishRun(h, runner, spec)
   const ada = visitor(h)
+  await ada.signIn()
+  expect(await ada.text('/')).not.toContain('overdue')
+  h.advance(2 * 3_600_000)
+  await runner.facts({ ...facts, takenAt: await h.app.store.now() })
   await ada.signIn()
   expect(await ada.text('/')).toMatch(/overdue.*<small>backup</s)
   expect(await ada.text(`/clusters/github/${h.forge.repo.id}/home`)).toMatch(/Backups.*Overdue.*0 3 \* \* \*/s)

@@ -37,7 +37,7 @@ export function planImported(context: Context): { readonly plan?: Plan; readonly
     }
   }
   const installs = draft.ids('apply-component', 'install-engine').length > 0
-  const notes = [...importedNotes(context), ...(installs ? rootAccessNotes(spec) : [])]
+  const notes = [...importedNotes(context), ...(installs ? rootAccessNotes(spec, false) : [])]
   return {
     plan: finalizePlan({
       cluster: spec.name,

@@ -1,0 +1,34 @@
+import type { ClusterPlanReport } from '../../core/report/plan.ts'
+import { componentChanges, specChanges } from '../../core/report/spec-changes.ts'
+import { yamlDocument } from '../../core/manifest.ts'
+import { type ValuesChange, valuesChanges } from '../../core/values.ts'
+import { findExposures } from '../../secrets/check/embedded.ts'
+import { redact } from '../../secrets/redact.ts'
+import type { Derived } from '../repository/derive-cluster.ts'
+
+/** What a comment says about a cluster besides its plan. It follows from the repository alone. */
+export type SpecReport = Pick<ClusterPlanReport, 'components' | 'existing' | 'plaintextValues'>
+
+/** @param previous - The cluster at the merge base, if the pull request changes an existing spec. */
+export function specReport(
+  { spec, components }: Derived,
+  previous: Derived | undefined,
+  sameSpec: boolean,
+): SpecReport {
+  if (spec === undefined) return {}
+  const isNew = previous === undefined && !sameSpec
+  const before = isNew ? [] : previous?.components
+  const plaintextValues = valuesChanges(undefined, spec).flatMap(plaintextFields)
+  return {
+    ...(before && components && { components: componentChanges(before, components) }),
+    ...(!isNew && { existing: specChanges(previous?.spec, spec) }),
+    ...(plaintextValues.length > 0 && { plaintextValues }),
+  }
+}
+
+/** The keys that hold a credential, or the whole field if a token was recognised only by its form. */
+function plaintextFields({ field, values = {} }: ValuesChange): readonly string[] {
+  const text = yamlDocument(values)
+  const keys = findExposures(text, 'values').flatMap(({ paths }) => paths.map((path) => [field, ...path].join('.')))
+  return keys.length > 0 || redact(text) === text ? [...new Set(keys)] : [field]
+}

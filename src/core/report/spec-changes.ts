@@ -1,0 +1,123 @@
+import { canonical } from '../canonical.ts'
+import type { Component } from '../model/component.ts'
+import type { ClusterSpec } from '../spec/cluster-spec.ts'
+import { inlineCode, plainText } from './escape.ts'
+import { count, versionChange } from './plan-summary.ts'
+
+/** A change to a component that the GitOps engine installs. No step of a plan shows it. */
+export interface ComponentChange {
+  readonly name: string
+  readonly change: 'adds' | 'changes' | 'removes'
+  /** Such as `37.1.0`, or `37.1.0 → 38.0.0`. */
+  readonly version?: string
+}
+
+export function componentChanges(
+  before: readonly Component[],
+  after: readonly Component[],
+): readonly ComponentChange[] {
+  const byName = (components: readonly Component[]): ReadonlyMap<string, Component> =>
+    new Map(
+      components
+        .filter(({ owner, source }) => owner === 'engine' && source.from !== 'path')
+        .map((one) => [one.name, one]),
+    )
+  // The version of objects that Slipway renders itself means nothing to the reader.
+  const versionOf = ({ source }: Component): string | undefined =>
+    source.from === 'chart' || source.from === 'url' ? source.version : undefined
+  const [old, now] = [byName(before), byName(after)]
+  return [
+    ...[...now].flatMap(([name, component]): readonly ComponentChange[] => {
+      const [was, version] = [old.get(name), versionOf(component)]
+      if (was === undefined) return [{ name, change: 'adds', ...(version !== undefined && { version }) }]
+      if (canonical(was.source) === canonical(component.source)) return []
+      const from = versionOf(was)
+      const isUpgrade = from !== undefined && version !== undefined && from !== version
+      return [{ name, change: 'changes', ...(isUpgrade && { version: `${from} → ${version}` }) }]
+    }),
+    ...[...old.keys()].filter((name) => !now.has(name)).map((name) => ({ name, change: 'removes' as const })),
+  ]
+}
+
+/** The most names in one phrase of a headline. */
+const MAX_HEADLINE_NAMES = 3
+/** The most names in one line of a comment. */
+const MAX_LISTED = 40
+
+function phrase(verb: string, names: readonly string[], noun: string): readonly string[] {
+  if (names.length === 0) return []
+  return [`${verb} ${names.length > MAX_HEADLINE_NAMES ? count(names.length, noun) : names.join(' and ')}`]
+}
+
+const VERBS = ['removes', 'adds', 'changes'] as const
+
+/** For a headline: `adds traefik`. */
+export function componentPhrases(changes: readonly ComponentChange[]): readonly string[] {
+  return VERBS.flatMap((verb) =>
+    phrase(
+      verb,
+      changes.filter(({ change }) => change === verb).map(({ name }) => name),
+      'component',
+    ),
+  )
+}
+
+function listed(items: readonly string[]): string {
+  const more = items.length - MAX_LISTED
+  return `${items.slice(0, MAX_LISTED).join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+}
+
+export function componentSection(changes: readonly ComponentChange[]): string {
+  const clauses = VERBS.flatMap((verb) => {
+    const items = changes
+      .filter(({ change }) => change === verb)
+      .map(({ name, version }) => `${inlineCode(name)}${version === undefined ? '' : ` ${plainText(version)}`}`)
+    return items.length === 0 ? [] : `${verb} ${listed(items)}`
+  })
+  return clauses.length === 0 ? '' : `**Components:** the GitOps engine ${clauses.join('; ')}.`
+}
+
+/** The difference between two versions of a cluster file. It is all that is known of a fork's effect on a cluster. */
+export interface SpecChanges {
+  /** Such as `Kubernetes 1.36 → 1.37`. */
+  readonly upgrade?: string
+  readonly destroys: boolean
+  readonly machines: Readonly<Record<(typeof VERBS)[number], readonly string[]>>
+}
+
+/** @param before - If it is unknown, no machine is named. */
+export function specChanges(before: ClusterSpec | undefined, after: ClusterSpec): SpecChanges {
+  const texts = ({ machines }: ClusterSpec): ReadonlyMap<string, string> =>
+    new Map(machines.map((machine) => [machine.name, canonical(machine)]))
+  const [old, now] = [texts(before ?? after), texts(after)]
+  const [from, to] = [before?.kubernetes?.version, after.kubernetes?.version]
+  return {
+    ...(from !== undefined && to !== undefined && from !== to && { upgrade: `Kubernetes ${versionChange(from, to)}` }),
+    destroys: after.lifecycle === 'destroy',
+    machines: {
+      removes: [...old.keys()].filter((name) => !now.has(name)),
+      adds: [...now.keys()].filter((name) => !old.has(name)),
+      changes: [...now].filter(([name, text]) => (old.get(name) ?? text) !== text).map(([name]) => name),
+    },
+  }
+}
+
+export function specPhrases({ upgrade, destroys, machines }: SpecChanges): readonly string[] {
+  return [
+    ...(destroys ? ['sets lifecycle to destroy'] : []),
+    ...(upgrade === undefined ? [] : [upgrade]),
+    ...VERBS.flatMap((verb) => phrase(verb, machines[verb], 'machine')),
+  ]
+}
+
+/** Destructive changes come first. */
+export function specSection({ destroys, machines: { removes, adds, changes } }: SpecChanges): string {
+  const line = (label: string, names: readonly string[]): readonly string[] =>
+    names.length === 0 ? [] : [`${label} ${listed(names.map((name) => inlineCode(name)))}.`]
+  return [
+    ...(destroys ? ['**`lifecycle: destroy` asks to destroy the cluster and its data.**'] : []),
+    ...line('**Removes these machines, whose data would be lost:**', removes),
+    ...line('**Adds machines:**', adds),
+    ...line('**Changes machines:**', changes),
+  ].join('\n\n')
+}
