@@ -9,6 +9,8 @@ export interface StarterAnswers {
   readonly connection: string
   /** Proxmox node. */
   readonly node: string
+  /** The node of each worker. Defaults to `node`. */
+  readonly workerNodes?: readonly string[]
   readonly storage: string
   readonly imageStorage: string
   readonly bridge: string
@@ -48,7 +50,8 @@ export const STARTER: StarterAnswers = {
 export function starterCluster(answers: StarterAnswers = STARTER): string {
   const [address = '', prefix = '24'] = answers.firstAddress.split('/')
   const worker = formatAddress((parseAddress(address) ?? 0) + 1)
-  const { pool, vlan, authorizedKey, imageStorage } = answers
+  const { pool, vlan, authorizedKey, imageStorage, workerNodes = [answers.node] } = answers
+  const workerNode = new Set(workerNodes).size === 1 ? workerNodes[0] : `[${workerNodes.join(', ')}]`
   return clusterYaml(
     { ...answers, distribution: answers.distribution ?? 'kubeadm' },
     `  providers:
@@ -72,7 +75,7 @@ ${authorizedKey === undefined ? '' : `      authorizedKeys: # these keys can log
     - name: w-{1..2} # two machines, with consecutive IDs and addresses
       role: worker
       provider: pve
-      node: ${answers.node}
+      node: ${workerNode}
       id: ${answers.firstId + 1}..
       address: ${worker}../${prefix}
       cores: 4

@@ -5,7 +5,13 @@ const flag = z.coerce.number().default(1).transform(Boolean)
 
 /** The memory figures are absent without Sys.Audit on the node. */
 const Nodes = z.array(
-  z.object({ node: z.string(), status: z.string(), maxmem: z.number().default(0), mem: z.number().default(0) }),
+  z.object({
+    node: z.string(),
+    status: z.string(),
+    maxmem: z.number().default(0),
+    mem: z.number().default(0),
+    maxcpu: z.number().optional(),
+  }),
 )
 const NodeStorage = z.object({
   storage: z.string(),

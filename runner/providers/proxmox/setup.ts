@@ -61,6 +61,7 @@ async function readCertificate(
 /** Lists what the token may use. Nodes and storages with the most room come first. */
 function openSurvey(name: string, connection: ProxmoxConnection, proxy?: string) {
   const api = proxmoxClient(name, connection, createDialer(proxy), systemClock)
+  const bridges = async (node: string) => Bridges.parse(await api.get(`/nodes/${node}/network?type=any_bridge`))
   return {
     version: () => api.version(),
     nodes: async () =>
@@ -74,7 +75,31 @@ function openSurvey(name: string, connection: ProxmoxConnection, proxy?: string)
         .filter((storage) => storage.active && storage.content.includes(content))
         .map(({ storage, avail }) => ({ name: storage, freeBytes: avail }))
         .toSorted((a, b) => b.freeBytes - a.freeBytes),
-    bridges: async (node: string) => Bridges.parse(await api.get(`/nodes/${node}/network?type=any_bridge`)),
+    bridges,
+    /** The online nodes that have these storages and this bridge, and the addresses that any node has on a bridge. */
+    async placements(needs: { readonly storage: string; readonly imageStorage: string; readonly bridge: string }) {
+      const nodes = []
+      const addresses: string[] = []
+      for (const { node, status, maxmem, mem, maxcpu } of await readNodes(api)) {
+        if (status !== 'online') continue
+        const [storages, networks] = [
+          (await readStorages(api, node)).filter(({ active }) => active),
+          await bridges(node),
+        ]
+        addresses.push(...networks.flatMap(({ cidr }) => cidr?.split('/', 1) ?? []))
+        const disks = storages.find(({ storage }) => storage === needs.storage)
+        const hasImages = storages.some(({ storage }) => storage === needs.imageStorage)
+        if (disks === undefined || !hasImages || !networks.some(({ iface }) => iface === needs.bridge)) continue
+        nodes.push({
+          name: node,
+          freeDiskGiB: disks.avail / 2 ** 30,
+          ...(maxmem > 0 && { freeMemoryMiB: (maxmem - mem) / 2 ** 20 }),
+          ...(maxcpu !== undefined && { cpus: maxcpu }),
+        })
+      }
+      return { nodes, addresses }
+    },
+    isTaken: (vmid: number) => api.isTaken(vmid),
     /** The first of `count` consecutive ids from `from` that are neither in use nor reserved. */
     async firstFreeId(from: number, count: number, reserved: readonly number[]): Promise<number | undefined> {
       let first = from
@@ -88,5 +113,5 @@ function openSurvey(name: string, connection: ProxmoxConnection, proxy?: string)
   }
 }
 
-/** What `slipway setup` needs from Proxmox VE. */
+/** What `slipway setup` and `slipway node add` need from Proxmox VE. */
 export const proxmoxSetup = { accessScript, readCertificate, openSurvey }

@@ -1,5 +1,5 @@
 import { STARTER } from '../../../templates/starters/cluster.ts'
-import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
+import type { ClusterSpec, VirtualMachine } from '../../core/spec/cluster-spec.ts'
 import { servicePool } from '../../core/spec/exposure.ts'
 import {
   formatAddress,
@@ -8,14 +8,19 @@ import {
   overlap,
   parseAddress,
   parseInterface,
+  subnetOf,
 } from '../../core/spec/ipv4.ts'
 
 /** The number of machines in the starter cluster. */
 const MACHINES = 3
 
 /** The first VM id, counting from the default, that starts a range which no other cluster uses. */
-export function freeId(others: readonly ClusterSpec[]): number {
-  return firstFree(STARTER.firstId, takenIds(others), MACHINES)
+export function freeId(others: readonly ClusterSpec[], from = STARTER.firstId, count = MACHINES): number {
+  return firstFree(
+    from,
+    takenVmIds(others).map((id) => ({ first: id, last: id })),
+    count,
+  )
 }
 
 /** Like {@link freeId}, for addresses. Includes the prefix length. */
@@ -26,38 +31,55 @@ export function freeAddress(others: readonly ClusterSpec[]): string {
 }
 
 /**
- * The id and address for another VM: the first unused ones after those of the last VM with this role, or else the last VM.
+ * The first address after a VM's that no cluster, gateway or Proxmox node uses, with its prefix length. `undefined` at
+ * the end of the subnet: the addresses before the cluster's often belong to DHCP.
  * @param all - Every cluster of the repository.
+ * @param count - How many consecutive addresses must be free.
  */
-export function nextVm(
-  spec: ClusterSpec,
-  role: string,
+export function freeAddressNear(
+  { address, prefixLength }: VirtualMachine,
   all: readonly ClusterSpec[],
-): { readonly id: number; readonly address: string } | undefined {
-  const vms = spec.machines.filter((machine) => 'vmid' in machine)
-  const last = vms.findLast((machine) => machine.role === role) ?? vms.at(-1)
-  const address = parseAddress(last?.address ?? '')
-  if (last === undefined || address === undefined) return undefined
-  return {
-    id: firstFree(last.vmid, takenIds(all), 1),
-    address: `${formatAddress(firstFree(address, takenAddresses(all), 1))}/${last.prefixLength}`,
-  }
+  alsoTaken: readonly string[],
+  count = 1,
+): string | undefined {
+  const from = parseAddress(address)
+  if (from === undefined) return undefined
+  const free = firstFree(from, [...takenAddresses(all), ...single(alsoTaken)], count)
+  const broadcast = subnetOf(from, prefixLength).base + 2 ** (32 - prefixLength) - 1
+  return free + count <= broadcast ? `${formatAddress(free)}/${prefixLength}` : undefined
 }
 
-function takenIds(specs: readonly ClusterSpec[]): readonly NumberRange[] {
-  return specs.flatMap(({ machines }) =>
-    machines.flatMap((machine) => ('vmid' in machine ? { first: machine.vmid, last: machine.vmid } : [])),
-  )
+/** The first of the starter cluster's addresses that is in use, if any. */
+export function takenStarterAddress(
+  first: number,
+  others: readonly ClusterSpec[],
+  alsoTaken: readonly string[],
+): string | undefined {
+  const taken = [...takenAddresses(others), ...single(alsoTaken)]
+  const found = Array.from({ length: MACHINES }, (_, i) => first + i).find((one) => firstFree(one, taken, 1) !== one)
+  return found === undefined ? undefined : formatAddress(found)
+}
+
+export function takenVmIds(specs: readonly ClusterSpec[]): readonly number[] {
+  return specs.flatMap(({ machines }) => machines.flatMap((machine) => (machine.kind === 'vm' ? machine.vmid : [])))
 }
 
 function takenAddresses(specs: readonly ClusterSpec[]): readonly NumberRange[] {
   return specs.flatMap((spec) => [
-    ...[...spec.machines.map(({ address }) => address), spec.endpoint?.host ?? ''].flatMap((text) => {
-      const address = parseAddress(text)
-      return address === undefined ? [] : { first: address, last: address }
-    }),
+    ...single([
+      spec.endpoint?.host,
+      ...spec.machines.flatMap((machine) => [machine.address, machine.kind === 'vm' ? machine.gateway : undefined]),
+      ...Object.values(spec.providers).map(({ gateway }) => gateway),
+    ]),
     ...servicePool(spec).map(numbersOf),
   ])
+}
+
+function single(addresses: readonly (string | undefined)[]): readonly NumberRange[] {
+  return addresses.flatMap((text) => {
+    const address = parseAddress(text ?? '')
+    return address === undefined ? [] : { first: address, last: address }
+  })
 }
 
 function firstFree(from: number, taken: readonly NumberRange[], count: number): number {

@@ -25,6 +25,8 @@ export interface StarterOptions {
   readonly distribution?: string
   readonly connection?: string
   readonly node?: string
+  /** Chosen by `slipway setup`; not an option of the command line. */
+  readonly workerNodes?: readonly string[]
   readonly storage?: string
   readonly imageStorage?: string
   readonly bridge?: string
@@ -161,6 +163,7 @@ function answersOf({ name, engine }: Named, given: StarterOptions, others: reado
     name,
     connection: word(given.connection, STARTER.connection),
     node: word(given.node, STARTER.node),
+    ...(given.workerNodes && { workerNodes: given.workerNodes.map((node) => word(node, STARTER.node)) }),
     storage: word(given.storage, STARTER.storage),
     imageStorage: word(given.imageStorage, STARTER.imageStorage),
     bridge: word(given.bridge, STARTER.bridge),

@@ -67,7 +67,7 @@ export async function prepareSite(
   if (runner === undefined) {
     const spec = builtSpec(await readCluster(workspace, backup.cluster))
     const served = mode === 'none' ? undefined : repository
-    const file = await writeRunnerFile({ ...site, call, dialog, publicUrl, repository: served }, spec, {})
+    const file = await writeRunnerFile({ ...site, call, dialog, publicUrl, repository: served, exact: true }, spec, {})
     dialog.done(`Wrote ${file}`)
   }
   dialog.close(`Looking for ${backup.cluster}`)

@@ -5,10 +5,13 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/spec/ipv4.ts'
 import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
+import { takenStarterAddress, takenVmIds } from '../init/free-ranges.ts'
+import { afterPlacing, type Candidate, chooseNode, type Demand, hasRoom } from '../init/placement.ts'
 
 /** The size of the starter cluster. */
 const MACHINES = 3
-const MEMORY_GIB = 20
+const CONTROL_PLANE: Demand = { role: 'control-plane', cores: 2, memoryMiB: 4096, diskGiB: 40 }
+const WORKER: Demand = { role: 'worker', cores: 4, memoryMiB: 8192, diskGiB: 60 }
 
 /** Reads what Proxmox has, and returns the options of `slipway init` for a cluster that fits. */
 export async function proposeProxmoxCluster(
@@ -44,9 +47,6 @@ export async function proposeProxmoxCluster(
     'node',
     nodes.map(({ name, freeBytes }) => [name, `${name}, ${gibibytes(freeBytes)} GiB of free memory`]),
   )
-  const free = gibibytes(nodes.find(({ name }) => name === node)?.freeBytes ?? 0)
-  if (free < MEMORY_GIB)
-    dialog.warn(`The VMs need ${MEMORY_GIB} GiB, and ${node} has ${free} GiB free. Reduce \`memory\` in the spec.`)
   const storages = await survey.storages(node, 'images')
   const storage = await choose(
     'storage',
@@ -62,6 +62,10 @@ export async function proposeProxmoxCluster(
     'bridge',
     bridges.map(({ iface, cidr }) => [iface, cidr === undefined ? iface : `${iface}, ${cidr}`]),
   )
+  const placements = await survey.placements({ storage, imageStorage: imageStorage ?? STARTER.imageStorage, bridge })
+  // `--node` is an instruction. A choice in the dialog is a preference, which gives way if the VMs do not fit.
+  const candidates = placements.nodes.filter(({ name }) => options.node === undefined || name === node)
+  const workerNodes = placeWorkers(candidates, node, dialog)
   const network = bridges.find(({ iface }) => iface === bridge)
   // Only the user knows which addresses DHCP hands out, so there is no default.
   const subnet = network?.cidr === undefined ? '' : `, where ${node} has ${network.cidr}`
@@ -74,10 +78,14 @@ export async function proposeProxmoxCluster(
     flag: '--first-address',
     given: options.firstAddress,
     example: '192.168.1.21/24',
-    validate: (text) =>
-      parseInterface(text) === undefined
-        ? 'must be an address with a prefix length, such as 192.168.1.21/24'
-        : undefined,
+    validate(text) {
+      const first = parseInterface(text)
+      if (first === undefined) return 'must be an address with a prefix length, such as 192.168.1.21/24'
+      const taken = takenStarterAddress(first.address, others, [...placements.addresses, network?.gateway ?? ''])
+      return (
+        taken && `must start ${MACHINES} unused addresses, but a cluster, a Proxmox node or the gateway has ${taken}`
+      )
+    },
   })
   const gateway = await dialog.text({
     message: 'What is their gateway?',
@@ -86,18 +94,16 @@ export async function proposeProxmoxCluster(
     initial: likelyGateway(firstAddress, network?.gateway),
     validate: (text) => (parseAddress(text) === undefined ? 'must be an IPv4 address' : undefined),
   })
-  const reserved = others.flatMap(({ machines }) =>
-    machines.flatMap((machine) => (machine.kind === 'vm' ? machine.vmid : [])),
-  )
   const firstId = await dialog.text({
     message: `Which is the first of ${MACHINES} free VM ids?`,
     flag: '--first-id',
-    given: options.firstId ?? (await survey.firstFreeId(STARTER.firstId, MACHINES, reserved))?.toString(),
+    given: options.firstId ?? (await survey.firstFreeId(STARTER.firstId, MACHINES, takenVmIds(others)))?.toString(),
     validate: (text) => (/^[1-9]\d{2,8}$/.test(text) ? undefined : 'must be a number from 100 to 999999999'),
   })
   return {
     connection: site.name,
     node,
+    workerNodes,
     storage,
     ...(imageStorage && { imageStorage }),
     bridge,
@@ -105,6 +111,26 @@ export async function proposeProxmoxCluster(
     gateway,
     firstId,
   }
+}
+
+/** The node of each worker: that of the control plane, or another one if it has no room left. */
+function placeWorkers(nodes: readonly Candidate[], preferred: string, dialog: Dialog): readonly string[] {
+  let candidates = nodes
+  const full = new Set<string>()
+  const place = (demand: Demand, node: string): string => {
+    if (candidates.some((one) => one.name === node && !hasRoom(one, demand))) full.add(node)
+    candidates = afterPlacing(candidates, node, demand)
+    return node
+  }
+  place(CONTROL_PLANE, preferred)
+  const workers = Array.from({ length: MACHINES - 1 }, () =>
+    place(WORKER, chooseNode(candidates, WORKER, { preferred, controlPlanes: [] })),
+  )
+  if (full.size > 0)
+    dialog.warn(
+      `The VMs need more memory, storage or CPUs than ${[...full].join(' and ')} can give. Reduce \`memory\`, \`disk\` or \`cores\` in the spec.`,
+    )
+  return workers
 }
 
 /** The node's own gateway if it is in the VMs' subnet, otherwise the subnet's first address. */

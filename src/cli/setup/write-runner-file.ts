@@ -11,6 +11,7 @@ import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
 import { connectProxmox } from './proxmox-connection.ts'
 import type { Site } from './site.ts'
+import { withRoomToGrow } from './room-to-grow.ts'
 
 interface RunnerFileContext extends Site {
   readonly call: Call<SetupOptions>
@@ -18,6 +19,8 @@ interface RunnerFileContext extends Site {
   /** `owner/name`. Absent without an app. */
   readonly repository: string | undefined
   readonly publicUrl: string | undefined
+  /** Allow only the machines that the spec has, without room for more. */
+  readonly exact?: true
 }
 
 /**
@@ -26,7 +29,7 @@ interface RunnerFileContext extends Site {
  * @returns its path in the repository.
  */
 export async function writeRunnerFile(
-  { call, dialog, root, keys, runnerFile, repository, publicUrl }: RunnerFileContext,
+  { call, dialog, root, keys, runnerFile, repository, publicUrl, exact }: RunnerFileContext,
   spec: ClusterSpec,
   known: Readonly<Record<string, ProxmoxConnection>>,
 ): Promise<string> {
@@ -38,7 +41,8 @@ export async function writeRunnerFile(
   const portable = Object.entries(connections).map(
     ([key, one]) => [key, { ...one, tokenFile: fromFile(one.tokenFile) }] as const,
   )
-  const { allow, ...settings } = await settingsFor(spec, Object.fromEntries(portable))
+  const { allow: needed, ...settings } = await settingsFor(spec, Object.fromEntries(portable))
+  const allow = exact ? needed : await withRoomToGrow(needed, spec, { connections, proxy: call.options.proxy, dialog })
   const { directory, bucket = spec.backup?.etcd.s3 } = await chooseBackupCopy(call, dialog, spec)
   const site = {
     app: publicUrl,

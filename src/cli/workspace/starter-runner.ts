@@ -30,7 +30,7 @@ export function starterRunner(answers: StarterAnswers): StarterRunner {
       },
       allow: {
         vmids: [vmids],
-        nodes: [answers.node],
+        nodes: [...new Set([answers.node, ...(answers.workerNodes ?? [])])],
         storages: [...new Set([answers.storage, answers.imageStorage])],
         bridges: [answers.bridge],
         vlans: vlan === undefined ? [] : [vlan],

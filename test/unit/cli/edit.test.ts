@@ -128,6 +128,21 @@ describe('node', () => {
     expect(read()).toBe(SPEC)
   })
 
+  test('add spreads control planes across the nodes, and skips the gateway', async () => {
+    const { run, read } = repository(
+      SPEC.replace('gateway: 10.4.0.1 ', 'gateway: 10.4.0.12 ').replace(
+        '  providers:',
+        '  endpoint: { address: 10.4.0.10, managedBy: kube-vip }\n  providers:',
+      ),
+    )
+    const { out, err } = await run('node', 'add', 'home', 'cp-{2..3}', '--role', 'control-plane')
+    expect(out + err).toContain('a new cluster of 8 machines')
+    expect(machinesOf(read()).slice(1, 3)).toMatchObject([
+      { node: 'pve2', vmid: 402, address: '10.4.0.13' },
+      { node: 'pve1', vmid: 403, address: '10.4.0.14' },
+    ])
+  })
+
   test('add takes an existing host, and rejects a name that is taken', async () => {
     const { run, read } = repository()
     const add = (name: string) =>

@@ -109,7 +109,13 @@ test('setup resumes after each missing or wrong answer, and then changes nothing
   expect(readRunnerConfig(place.path('runner.yaml'))).toMatchObject({
     repositories: ['house/homelab'],
     connections: { lab: { tls: { check: 'fingerprint', sha256: world.proxmox.fingerprint } } },
-    allow: { vmids: ['401', '402', '403'], hosts: ['10.4.0.11', '10.4.0.12', '10.4.0.13'], mirrors: [], destroys: 0 },
+    allow: {
+      vmids: ['401', '402', '403', '404-410'],
+      nodes: ['pve1', 'pve2'],
+      hosts: Array.from({ length: 10 }, (_, i) => `10.4.0.${11 + i}`),
+      mirrors: [],
+      destroys: 0,
+    },
   })
   const ignored = place.git('ls-files', '--others', '--ignored', '--exclude-standard').split('\n')
   expect(ignored).toEqual(expect.arrayContaining(['runner.yaml', '.slipway/up.env', '.slipway/proxmox-token']))
@@ -128,6 +134,40 @@ test('setup resumes after each missing or wrong answer, and then changes nothing
   const second = await place.setup(['edge', '--first-address', '10.4.0.21/24'])
   expect(second.out).toContain('Add edge to its `clusters`')
   expect(place.read('clusters/edge/cluster.yaml')).toContain('id: 404')
+})
+
+test('setup and node add choose nodes with room, free ids and addresses, all of which runner.yaml allows', async () => {
+  await using forge = await simGitlab()
+  const shared = world
+  const small = { cores: 8, memoryMiB: 16_384, bridges: ['vmbr0'] }
+  await using crowded = await simWorld({
+    proxmox: {
+      tokens: [GUIDE_TOKEN],
+      nodes: [
+        { ...small, node: 'pve1', memoryMiB: 18_432, network: { cidr: '10.4.0.14/24', gateway: '10.4.0.15' } },
+        { ...small, node: 'pve2' },
+        { ...small, node: 'pve3', memoryMiB: 12_288 },
+        { ...small, node: 'pve4', bridges: ['vmbr1'] },
+      ],
+    },
+  })
+  world = crowded
+  onTestFinished(() => void (world = shared))
+  using place = await site(forge)
+  expect(await place.problem([...proxmox(), '--first-address', '10.4.0.12/24'])).toMatchObject({
+    what: expect.stringContaining('has 10.4.0.14'),
+  })
+  expect(await place.setup(proxmox())).toMatchObject({ status: 0 })
+  const file = () => place.read('clusters/home/cluster.yaml')
+  expect(file()).toContain('node: [pve1, pve2]\n')
+
+  world.proxmox.control.addVm({ vmid: 404, node: 'pve4', config: { name: 'nas' } })
+  const add = (...argv: string[]) =>
+    slipway(place.folder, ['--known-hosts', '.git/known_hosts', 'node', 'add', 'home', ...argv])
+  const added = await add('w-3', '--memory', '10 GiB')
+  expect([added.status, added.err, added.out.includes('deny')]).toEqual([0, '', false])
+  expect(file()).toMatch(/name: w-3\n.*\n.*\n +node: pve3\n +id: 405\n +address: 10.4.0.16\/24/)
+  expect((await add('w-4', '--memory', '64GiB', '--dry-run')).err).toContain('No Proxmox node has enough')
 })
 
 test("the Proxmox script grants the guide's privileges, and can run again", async () => {

@@ -6,10 +6,15 @@ import { MACHINES } from '../../../core/spec/edit/remove-machine.ts'
 import { appendToList, parseYaml } from '../../../core/spec/edit/splice.ts'
 import type { Call } from '../../call.ts'
 import type { CommandSpec } from '../../command.ts'
-import { nextVm } from '../../init/free-ranges.ts'
+import { nextVm } from '../../init/next-vm.ts'
 import { type ParsedCluster, readClusters, type Workspace } from '../../workspace/clusters.ts'
 import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'
 import { knownHostKey } from '../../workspace/known-host-key.ts'
+import { spellingOf } from '../../../core/spec/normalize/spelling.ts'
+import { size } from '../../../core/spec/notation.ts'
+import { mebibytes } from '../../../core/spec/quantity.ts'
+import { findRunnerConfig } from '../../workspace/runner-file.ts'
+import { expandName } from '../../../core/spec/expansion.ts'
 
 type Text = 'role' | 'host' | 'hostKey' | 'id' | 'address' | 'node' | 'cores' | 'memory' | 'disk' | 'gpus'
 type AddOptions = EditOptions &
@@ -24,9 +29,9 @@ export const nodeAdd: CommandSpec<AddOptions> = {
     ['--role <role>', '`worker` or `control-plane` (default: worker)'],
     ['--host <address>', 'Add an existing host, such as `ada@192.168.1.20:22`, instead of a VM'],
     ['--host-key <key>', "The host's SSH public key (default: from your known_hosts)"],
-    ['--id <id>', 'VM id (default: the next one that no cluster in the repository uses)'],
+    ['--id <id>', 'VM id (default: the next one that neither the repository nor Proxmox uses)'],
     ['--address <address>', 'VM address with prefix length (default: the next unused one)'],
-    ['--node <name>', 'Proxmox node'],
+    ['--node <name>', 'Proxmox node (default: one with room)'],
     ['--cores <count>', 'CPU cores of the VM'],
     ['--memory <size>', 'Memory of the VM'],
     ['--disk <size>', 'Disk of the VM'],
@@ -38,7 +43,7 @@ export const nodeAdd: CommandSpec<AddOptions> = {
     ...EDIT_COMMAND.options,
   ],
   details:
-    'Changes only the cluster file, and keeps its comments and layout. Without `--host`, it adds a VM with the provider, Proxmox node and size of the last VM that has the same role. The file is left unchanged if the result is invalid.',
+    "Changes only the cluster file, and keeps its comments and layout. Without `--host`, it adds a VM with the provider and size of the last VM that has the same role. A worker stays on that VM's Proxmox node if it has room, and a control plane goes to the node with the fewest. A name such as `cp-{2..3}` adds several VMs, which keeps the number of control planes odd. With a `runner.yaml`, Proxmox is asked for free ids and capacity. No address is probed: keep the next ones out of your DHCP range. The file is left unchanged if the result is invalid.",
   run: (call) =>
     editCluster(call, async (cluster, workspace) => {
       if (cluster.spec !== undefined) builtSpec(cluster.spec)
@@ -47,7 +52,7 @@ export const nodeAdd: CommandSpec<AddOptions> = {
       const entry = defined({
         name: call.args[1],
         role,
-        ...(host === undefined ? await vmFields(call.options, role, cluster, workspace) : hostFields(call, host)),
+        ...(host === undefined ? await vmFields(call, role, cluster, workspace) : hostFields(call, host)),
         gpus: gpus === undefined ? undefined : { nvidia: numeric(gpus) },
         reserved: Object.keys(reserved).length === 0 ? undefined : reserved,
         labels:
@@ -68,7 +73,7 @@ function hostFields({ options, globals, terminal }: Call<AddOptions>, target: st
 }
 
 async function vmFields(
-  options: AddOptions,
+  { args, options, globals, terminal, printError }: Call<AddOptions>,
   role: string,
   cluster: ParsedCluster,
   workspace: Workspace,
@@ -79,26 +84,46 @@ async function vmFields(
   )
   const like = vms.findLast((entry) => entry['role'] === role) ?? vms.at(-1)
   const specs = (await readClusters(workspace, [])).flatMap(({ spec }) => spec ?? [])
-  const next = cluster.spec && nextVm(cluster.spec, role, specs)
   if (cluster.spec === undefined)
     throw badOption(
       `${cluster.file} is not valid, so no id or address can be chosen`,
       `Run: slipway validate ${cluster.cluster}`,
     )
-  if (like === undefined || next === undefined)
+  const machines = cluster.spec.machines.filter((machine) => machine.kind === 'vm')
+  const last = machines.findLast((machine) => machine.role === role) ?? machines.at(-1)
+  if (like === undefined || last === undefined)
     throw badOption(
       `${cluster.cluster} has no VM to copy settings from`,
       'Pass --host USER@ADDRESS to add an existing host.',
     )
+  const demand = {
+    role,
+    cores: Number(options.cores) || last.cores,
+    memoryMiB: sizeInMiB(options.memory) ?? last.memoryMiB,
+    diskGiB: (sizeInMiB(options.disk) ?? last.diskGiB * 1024) / 1024,
+  }
+  const isLive = (options.facts ?? 'live') === 'live'
+  const config = isLive ? await findRunnerConfig(workspace.copy.root, globals, terminal) : undefined
+  const count = expandName(args[1] ?? '')?.length ?? 1
+  const next = await nextVm({ spec: cluster.spec, all: specs, like: last, demand, count, config })
+  for (const note of next.notes) printError(`! ${note}\n`)
+  if (options.address === undefined && next.address === undefined)
+    throw badOption(`the subnet has no unused address after ${last.address}`, 'Pass --address.')
   return {
     provider: like['provider'],
-    node: options.node ?? [like['node']].flat()[0],
-    id: numeric(options.id) ?? next.id,
-    address: options.address ?? next.address,
+    node: options.node ?? (new Set(next.nodes).size === 1 ? next.nodes[0] : next.nodes),
+    id: numeric(options.id) ?? (count === 1 ? next.id : `${next.id}..`),
+    address: options.address ?? (count === 1 ? next.address : next.address?.replace('/', '../')),
     cores: numeric(options.cores) ?? like['cores'],
     memory: options.memory ?? like['memory'],
     disk: options.disk ?? like['disk'],
   }
+}
+
+/** An invalid size is reported when the new file is validated. */
+function sizeInMiB(text: string | undefined): number | undefined {
+  const read = spellingOf(size)?.read(text) ?? text
+  return typeof read === 'string' ? mebibytes(read) : undefined
 }
 
 function numeric(text: string | undefined): number | string | undefined {

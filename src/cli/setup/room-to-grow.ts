@@ -1,0 +1,55 @@
+import { type ProxmoxConnection, proxmoxSetup } from '../../../runner/index.ts'
+import { Problem } from '../../core/model/problem.ts'
+import { getOwn } from '../../core/planner/context.ts'
+import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
+import { freeAddressNear } from '../init/free-ranges.ts'
+import type { Dialog } from './dialog.ts'
+
+/** VMs that can be added to a cluster before its `runner.yaml` needs an edit. */
+const SPARE_VMS = 7
+
+type AllowLists = Readonly<Record<string, readonly (string | number)[]>>
+
+/**
+ * Widens an allow-list by the ids, addresses and nodes that `slipway node add` would choose next. It does not allow the
+ * whole subnet, because a merged spec could then reach every host on it.
+ */
+export async function withRoomToGrow(
+  allow: AllowLists,
+  spec: ClusterSpec,
+  site: {
+    readonly connections: Readonly<Record<string, ProxmoxConnection>>
+    readonly proxy: string | undefined
+    readonly dialog: Dialog
+  },
+): Promise<AllowLists> {
+  const last = spec.machines.findLast((machine) => machine.kind === 'vm')
+  const provider = last && getOwn(spec.providers, last.provider)
+  const connection = provider && getOwn(site.connections, provider.connection)
+  if (last === undefined || provider === undefined || connection === undefined) return allow
+  await using survey = proxmoxSetup.openSurvey(provider.connection, connection, site.proxy)
+  // `doctor` runs next, and reports what is wrong with Proxmox.
+  const { nodes, addresses } = await survey.placements(provider).catch((error: unknown) => {
+    if (!(error instanceof Problem)) throw error
+    return { nodes: [], addresses: [] }
+  })
+  const hosts: string[] = []
+  for (let spare = 0; spare < SPARE_VMS; spare++)
+    hosts.push(...(freeAddressNear(last, [spec], [...addresses, ...hosts])?.split('/', 1) ?? []))
+  const vmids = `${last.vmid + 1}-${last.vmid + SPARE_VMS}`
+  site.dialog.info(
+    `runner.yaml leaves room for more VMs: ids ${vmids}${hosts.length === 0 ? '' : ` and addresses ${hosts.join(', ')}`}. Remove any address that DHCP or another device uses.`,
+  )
+  const extended = (list: string, more: readonly string[]): readonly (string | number)[] => [
+    ...new Set([...(allow[list] ?? []), ...more]),
+  ]
+  return {
+    ...allow,
+    vmids: extended('vmids', [vmids]),
+    nodes: extended(
+      'nodes',
+      nodes.map(({ name }) => name),
+    ),
+    hosts: extended('hosts', hosts),
+  }
+}
