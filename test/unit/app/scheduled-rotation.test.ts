@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { recordDeployKey } from '../../../src/app/deploy-keys/deploy-key-records.ts'
+import { recordDeployKey, recordedKeys } from '../../../src/app/deploy-keys/deploy-key-records.ts'
 import { RETENTION_MS, keys as documentKeys } from '../../../src/app/state/documents.ts'
 import { keyStatus, appTokenRows } from '../../../src/app/status/key-status.ts'
 import { requestRotation, rotationOf } from '../../../src/app/rotation/deploy-key.ts'
@@ -14,10 +14,11 @@ import { identityRotationOf } from '../../../src/app/rotation/age-key.ts'
 import { POLICY_FILE } from '../../../src/core/layout.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { newSshKey, sshFingerprint } from '../../../src/secrets/ssh-key.ts'
-import { emptyFacts, enrolled } from './fake-runner.ts'
+import { emptyFacts, enrolled, type FakeRunner } from './fake-runner.ts'
 import { fakeForge } from './fake-forge.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
 import { merged, SPEC } from './scenario.ts'
+import { detachedSince } from '../../../src/app/state/detached.ts'
 
 const DAY_MS = 24 * 3_600_000
 const PASSWORD_FILE = 'clusters/home/apps/valkey-valkey.sops.yaml'
@@ -31,7 +32,7 @@ spec:
 async function lived(
   h: Harness,
   policy = POLICY,
-): Promise<{ readonly fingerprint: string; readonly recipient: string }> {
+): Promise<{ readonly fingerprint: string; readonly recipient: string; readonly runner: FakeRunner }> {
   const runner = await enrolled(h)
   const { publicKey } = await newSshKey('home')
   const { fingerprint } = await recordDeployKey(h.app, h.forge.repo, 'home', publicKey)
@@ -49,7 +50,7 @@ async function lived(
   }
   expect((await runner.facts(facts as never)).status).toBe(200)
   await h.drain()
-  return { fingerprint, recipient }
+  return { fingerprint, recipient, runner }
 }
 
 const look = (h: Harness): Promise<void> => h.catchUp()
@@ -174,4 +175,29 @@ test('lists the GitHub App’s key as not expiring', async () => {
     }),
   ])
   expect(await appTokenRows(h.app, 'gitlab')).toEqual([])
+})
+
+test('never rotates or removes a key of a detached cluster, whatever another runner reports', async () => {
+  const h = await harness()
+  const { runner, fingerprint, recipient } = await lived(h)
+  const { repo } = h.forge
+  h.forge.push('main', { [PASSWORD_FILE]: 'encrypted\n' })
+  await look(h)
+  await requestRotation(h.app, repo, 'home', { kind: 'calendar', every: '90d' })
+  const since = await h.store.now()
+  await runner.facts({ ...emptyFacts('home', 'closet', since), detached: { since } })
+  const gitops = { engine: 'flux', recipient, deployKey: { fingerprint, registered: true } } as const
+  await (await enrolled(h, 'attic')).facts({ ...emptyFacts('home', 'attic', since), gitops })
+  h.advance(400 * DAY_MS)
+  await look(h)
+
+  expect(await detachedSince(h.store, repo, 'home')).toBe(since)
+  expect(await keyStatus(h.app)).toEqual([{ repo, cluster: 'home', keys: [], credentialRotations: [] }])
+  expect(await recordedKeys(h.app, repo, 'home')).toEqual([])
+  expect((await h.forge.deployKeys(repo)).map(({ title }) => title)).toContainEqual(
+    expect.stringMatching(/^slipway\/home /),
+  )
+  await expect(requestRotation(h.app, repo, 'home', { kind: 'calendar', every: '90d' })).rejects.toMatchObject({
+    code: 'cluster.detached',
+  })
 })
