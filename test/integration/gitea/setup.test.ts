@@ -14,6 +14,7 @@ import { freePort } from '../../support/free-port.ts'
 import { BOT_SCOPES, type GiteaServer, type GiteaUser, startGitea } from '../../support/gitea-server.ts'
 import { privateCa } from '../../support/private-ca.ts'
 import { openTerminal, WAIT } from '../../support/pseudo-terminal.ts'
+import { gitRepository, kustomization, readOnlyKube } from '../../support/read-only-kube.ts'
 import { slipway, temporaryRepository } from '../../unit/cli/console.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -145,6 +146,27 @@ test("setup proposes the subpath of an HTTPS remote as part of the server's addr
   using place = temporaryRepository(`${gitea.url}/git/ada/homelab.git`)
   const { out } = await slipway(place.folder, ['setup', '--forge', 'gitea', ...ca()])
   expect(out).toContain(`${gitea.url}/git/ada/homelab/settings/collaboration`)
+})
+
+test('setup offers to import a cluster, and recognises its repository by the SSH address', async () => {
+  using place = await site('imported')
+  await grant('imported', 'admin')
+  await using kube = await readOnlyKube()
+  kube.objects = [gitRepository(sshUrl('imported')), kustomization('flux-system', './clusters/lab')]
+  const flags = `--mode up --forge gitea --forge-url ${gitea.url} --deploy-keys automatic --maintainers one`
+  const setup = openTerminal(
+    `${process.execPath} ${ROOT}/bin/slipway.js setup ${flags} ${ca().join(' ')} --ssh-fingerprint ${fingerprint}`,
+    place.folder,
+    { HOME: home, TERM: 'xterm', PATH: process.env['PATH'], KUBECONFIG: kube.kubeconfig, SLIPWAY_GITEA_TOKEN: bot.token },
+  )
+  const down = '\u001B[B'
+  await setup.answer('A cluster I already have', `${down}${down}\r`)
+  await setup.answer('Which kubeconfig')
+  await setup.shows('Running slipway doctor')
+  await setup.exited
+  expect(readFileSync(place.path('clusters/lab/cluster.yaml'), 'utf8')).toContain('engine: flux')
+  expect(setup.screen()).not.toContain('Slipway takes them for one server')
+  expect(existsSync(place.path('.sops.yaml'))).toBe(false)
 })
 
 test('after setup, other commands know the CA, the SSH address and its host key', async () => {
