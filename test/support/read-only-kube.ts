@@ -11,6 +11,7 @@ import { privateCa } from './private-ca.ts'
 interface Served {
   readonly apiVersion: string
   readonly kind: string
+  readonly metadata?: { readonly name: string }
 }
 
 export const KUBE_TOKEN = 'token-of-the-test-cluster'
@@ -18,6 +19,9 @@ export const KUBE_TOKEN = 'token-of-the-test-cluster'
 const BUILT_IN = [
   ['v1', 'Node'],
   ['v1', 'Secret'],
+  ['v1', 'Pod'],
+  ['v1', 'PersistentVolume'],
+  ['v1', 'PersistentVolumeClaim'],
   ['v1', 'ConfigMap'],
   ['apps/v1', 'DaemonSet'],
   ['apps/v1', 'Deployment'],
@@ -37,11 +41,15 @@ export async function readOnlyKube() {
     const kinds = [...BUILT_IN, ...state.objects]
     const group = kinds.filter(({ apiVersion }) => prefixOf(apiVersion) === path)
     if (group.length > 0) {
-      const isNamespaced = (kind: string) => !['Node', 'StorageClass'].includes(kind)
+      const isNamespaced = (kind: string) => !['Node', 'PersistentVolume', 'StorageClass'].includes(kind)
       const resources = group.map(({ kind }) => ({ kind, name: pluralOf(kind), namespaced: isNamespaced(kind) }))
       return [200, { kind: 'APIResourceList', resources }]
     }
-    const listed = kinds.find(({ apiVersion, kind }) => `${prefixOf(apiVersion)}/${pluralOf(kind)}` === path)
+    const collection = path.replace(/\/namespaces\/[^/]+/, '')
+    const pathOf = ({ apiVersion, kind }: Served) => `${prefixOf(apiVersion)}/${pluralOf(kind)}`
+    const named = state.objects.find((object) => `${pathOf(object)}/${object.metadata?.name}` === collection)
+    if (named !== undefined) return [200, named]
+    const listed = kinds.find((kind) => pathOf(kind) === collection)
     if (listed === undefined) return [404, { kind: 'Status', code: 404, reason: 'NotFound' }]
     if (state.forbidden.includes(listed.kind)) {
       const [plural, apiGroup] = [pluralOf(listed.kind), listed.apiVersion.replace(/\/?[^/]*$/, '')]

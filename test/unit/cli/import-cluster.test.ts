@@ -130,6 +130,15 @@ describe('Flux', () => {
     expect(await place.misread('lab')).toEqual(['clusters/lab/cluster.yaml'])
   })
 
+  test('the first plan only records the import', async () => {
+    using place = site(bootstrap())
+    await place.run()
+    const { out, status } = await slipway(place.folder, ['plan', 'home', '--json'])
+    expect(status, out).toBe(2)
+    expect(JSON.parse(out).clusters[0].plan.steps).toMatchObject([{ kind: 'record-import' }])
+    expect(kube.requests.filter((line) => !line.startsWith('GET '))).toEqual([])
+  })
+
   test("leaves cluster-template's layout alone, and finds the controller's decryption Secret", async () => {
     using place = site([
       gitRepository('https://ada:ghp_private@github.com/ada/homelab.git', { ref: { name: 'refs/heads/main' } }),
