@@ -26,11 +26,9 @@ export async function writeRepositoryFiles(
   const connections: Record<string, ProxmoxConnection> = {}
   const written = [...(await writePolicy(context))]
   const others = present.length === 0 ? [] : await readClusters(workspace, present)
-  const source = await chooseSource(
-    context,
-    others.find(({ cluster }) => cluster === name),
-  )
-  if (source === 'cluster') return importIntoSetup(context, written)
+  const existing = others.find(({ cluster }) => cluster === name)
+  const source = await chooseSource(context, existing)
+  if (source === 'cluster') return importIntoSetup(context, written, existing?.spec)
   if (source !== undefined) {
     const machines = await chooseMachines(
       context,
@@ -54,7 +52,7 @@ export async function writeRepositoryFiles(
     dialog.warn(
       `If ${name} is already running and its runner was lost, continue with: ${call.invocation} recover ${name}`,
     )
-  dialog.done(spec.imported ? `Cluster ${name}, imported` : `Cluster ${name}:\n${machines.join('\n')}`)
+  dialog.done(`Cluster ${name}:\n${machines.join('\n')}`)
   if (written.length > 0) dialog.done(`Wrote ${summarize(written)}`)
   if (written.includes(RECOVERY_FILE))
     dialog.warn(`${RECOVERY_FILE} decrypts all secrets and backups. Move it to a safe place off this machine.`)
@@ -91,7 +89,7 @@ type Source = keyof typeof SOURCES
 
 /** Returns `undefined` if the cluster file exists and there is nothing to ask. */
 async function chooseSource(
-  { call: { options }, dialog, runner }: SetupContext,
+  { call: { options }, dialog }: SetupContext,
   existing: ParsedCluster | undefined,
 ): Promise<Source | undefined> {
   const given = (
@@ -109,9 +107,8 @@ async function chooseSource(
       retry: 'never',
     })
   const source = given[0]?.[0]
-  const connection = existing?.spec?.imported?.connection
-  const lacksConnection = connection !== undefined && runner?.connections[connection] === undefined
-  if (source === 'cluster' || lacksConnection) return 'cluster'
+  // Repeating an import adds what is missing, such as the exclusion of a new policy.
+  if (source === 'cluster' || existing?.spec?.imported !== undefined) return 'cluster'
   if (existing !== undefined) return undefined
   const message = 'Where do the machines come from?'
   return dialog.select({ message, flag: '--host', given: source, choices: SOURCES, initial: 'proxmox' })

@@ -162,7 +162,7 @@ test('setup offers to import a cluster, and recognises its repository by the SSH
   const down = '\u001B[B'
   await setup.answer('A cluster I already have', `${down}${down}\r`)
   await setup.answer('Which kubeconfig')
-  expect(await setup.exited, setup.screen()).toBe(0)
+  expect(await setup.exited).toBe(0)
   expect(readFileSync(place.path('clusters/lab/cluster.yaml'), 'utf8')).toContain('engine: flux')
   expect(setup.screen()).not.toContain('Slipway takes them for one server')
   expect(existsSync(place.path('.sops.yaml'))).toBe(false)

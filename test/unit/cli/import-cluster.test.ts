@@ -134,8 +134,8 @@ describe('Flux', () => {
     using place = site(bootstrap())
     await place.run()
     const { out, status } = await slipway(place.folder, ['plan', 'home', '--json'])
-    expect(status, out).toBe(2)
-    expect(JSON.parse(out).clusters[0].plan.steps).toMatchObject([{ kind: 'record-import' }])
+    expect(status).toBe(2)
+    expect(JSON.parse(out).clusters[0].plan.steps).toMatchObject([{ step: { kind: 'record-import' } }])
     expect(kube.requests.filter((line) => !line.startsWith('GET '))).toEqual([])
   })
 

@@ -370,6 +370,10 @@ test('setup imports a running cluster, keeps its .sops.yaml, and hides the polic
   expect(place.read('slipway.policy.yaml')).not.toContain('$schema')
   expect((await place.setup(['--json'])).json).toMatchObject([{ files: [] }])
 
+  rmSync(place.path('slipway.policy.yaml'))
+  rmSync(place.path('.sourceignore'))
+  expect((await place.setup(['--json'])).json).toMatchObject([{ files: ['slipway.policy.yaml', '.sourceignore'] }])
+
   // As in a new clone on another machine.
   rmSync(place.path('runner.yaml'))
   expect(await place.problem([])).toMatchObject({ remedy: expect.stringContaining('--kubeconfig') })

@@ -14,24 +14,30 @@ const FOR_NEW_CLUSTERS = ['distribution', 'recovery', 'backups'] as const
 /**
  * The part of `setup` that imports a cluster. Unlike a new cluster, it gets no `.sops.yaml`, starter manifests or schemas.
  * @param written - The files that `setup` has written so far.
+ * @param existing - The spec of the cluster that `setup` runs for, if it has one.
  */
 export async function importIntoSetup(
   context: SetupContext,
   written: readonly string[],
+  existing: ClusterSpec | undefined,
 ): Promise<{ readonly spec: ClusterSpec; readonly written: readonly string[] }> {
-  const { call, dialog, workspace, publicUrl } = context
+  const { call, dialog, workspace, runner, publicUrl } = context
   for (const option of FOR_NEW_CLUSTERS)
     if (call.options[option] !== undefined) dialog.warn(`--${option} is ignored for an imported cluster.`)
   if (written.includes(POLICY_FILE)) await dropSchemaComment(context)
+  const resumed = call.options.kubeconfig === undefined && existing?.imported !== undefined ? existing : undefined
+  const connection = resumed && runner?.connections[resumed.imported.connection]
+  const stored = connection?.kind === 'kubeconfig' ? connection : undefined
   const kubeconfig = await dialog.text({
     message: 'Which kubeconfig should the runner use? Slipway only reads the cluster for now.',
     flag: '--kubeconfig',
-    given: call.options.kubeconfig,
+    given: call.options.kubeconfig ?? stored?.file,
     initial: defaultKubeconfig(call.terminal.environment),
     validate: (text) => (text === '' ? 'must be the path of a file' : undefined),
   })
-  const options = { ...call.options, kubeconfig }
-  const imported = await importCluster({ ...call, options }, context, workspace, publicUrl)
+  const options = { ...(stored?.context && { context: stored.context }), ...call.options, kubeconfig }
+  const args = resumed === undefined ? call.args : [resumed.name]
+  const imported = await importCluster({ ...call, options, args }, context, workspace, publicUrl)
   dialog.done(`Cluster ${imported.cluster}:`)
   dialog.verbatim(table(observedRows(imported)))
   for (const { what, remedy } of imported.unsupported) dialog.warn(`${what}. ${remedy}`)
