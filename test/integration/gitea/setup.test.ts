@@ -157,7 +157,13 @@ test('setup offers to import a cluster, and recognises its repository by the SSH
   const setup = openTerminal(
     `${process.execPath} ${ROOT}/bin/slipway.js setup ${flags} ${ca().join(' ')} --ssh-fingerprint ${fingerprint}`,
     place.folder,
-    { HOME: home, TERM: 'xterm', PATH: process.env['PATH'], KUBECONFIG: kube.kubeconfig, SLIPWAY_GITEA_TOKEN: bot.token },
+    {
+      HOME: home,
+      TERM: 'xterm',
+      PATH: process.env['PATH'],
+      KUBECONFIG: kube.kubeconfig,
+      SLIPWAY_GITEA_TOKEN: bot.token,
+    },
   )
   const down = '\u001B[B'
   await setup.answer('A cluster I already have', `${down}${down}\r`)
