@@ -7,6 +7,7 @@ import { harness } from './harness.ts'
 import { jobOf, merged, openAndPlan } from './scenario.ts'
 
 const USERS_FILE = 'clusters/home/gitops/app.yaml'
+const IGNORE = { '.sourceignore': '/clusters/home/cluster.yaml\n.sops.yaml\n' }
 const FLUX = 'gitops: { engine: flux }'
 
 /** Merges the import and runs its job. */
@@ -14,6 +15,7 @@ async function imported(gitops: string, observed: Facts) {
   const h = await harness()
   const runner = await enrolled(h)
   h.forge.push('main', { [USERS_FILE]: 'apiVersion: v1\nkind: Namespace\nmetadata: { name: app }\n' })
+  h.forge.push('add-home', IGNORE)
   const number = await openAndPlan(h, { spec: importedFile(gitops) })
   const comments = () => [...h.forge.comments.values()]
   const [plan] = comments()
@@ -56,6 +58,7 @@ test('gives a cluster without an engine its bundle by pull request', async () =>
 test('plans the pull request that corrects a wrong fingerprint', async () => {
   const h = await harness()
   const runner = await enrolled(h)
+  h.forge.push('main', IGNORE)
   await merged(h, { spec: importedFile(OWN_FLUX).replace(CA, OTHER_CA) })
   const problem = { code: 'kube.other-cluster', what: 'the connection leads to another cluster' }
   await runner.facts({ ...emptyFacts('home'), apiSilent: true, imported: { problem } })
