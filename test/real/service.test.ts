@@ -108,7 +108,7 @@ END`)
     await vi.waitFor(async () => expect(await journal()).toContain('watching ada/homelab'), WAIT)
     const before = await service()
     expect(before).toMatch(/^ActiveState=active$/m)
-    expect(await shell('slipway runner list')).toMatch(/^up /m)
+    expect(await shell('slipway runner list')).toMatch(/^ +up +gitea/m)
     await shell('slipway keys status')
     expect(await shell('slipway --known-hosts ~/.ssh/known_hosts doctor || true')).toMatch(
       /✔ Gitea: the token of slipway/,

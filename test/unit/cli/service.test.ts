@@ -39,7 +39,8 @@ function machine() {
     install,
     unit: path('units/slipway-up.service'),
     calls: () => readFileSync(path('bin/calls'), 'utf8').split('\n').filter(Boolean),
-    problem: async (...argv: string[]) => ((await install([...argv, '--json'])).json[0]?.['problems'] as object[])[0],
+    problem: async (...argv: string[]) =>
+      ((await install([...argv, '--json'])).json[0]?.['problems'] as object[] | undefined)?.[0],
   }
 }
 
