@@ -14,6 +14,8 @@ const documented = matches(readFileSync('docs/reference/troubleshooting.md', 'ut
 
 /** Notification types, field paths, file names and record keys that have the form of a problem code. */
 const NOT_CODES = new Set<string>([
+  'cluster.local',
+  'cluster.yaml',
   ...Notification.shape.type.options,
   'backup.etcd',
   'engine.created',
