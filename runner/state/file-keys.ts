@@ -22,6 +22,9 @@ function newK3sToken(): string {
   return randomBytes(K3S_TOKEN_BYTES).toString('hex')
 }
 
+/** The repository id of clusters that `slipway apply` created without the app. */
+export const LOCAL_REPOSITORY = 'local'
+
 /** The directory of a cluster's keys in the keystore. */
 export function clusterDirectory(repository: string, cluster: string): string {
   return `clusters/${repository}/${cluster}`
@@ -156,8 +159,12 @@ export function fileLanKeys(
     forgetKubeconfig: () => keys.remove(`${directory}/kubeconfig`),
     importRecord: () => readImportRecord(keys, directory),
     recordImport(record) {
-      if (record === undefined) keys.remove(`${directory}/${IMPORT_RECORD}`)
-      else write(IMPORT_RECORD, `${JSON.stringify(record)}\n`)
+      if (record !== undefined) return write(IMPORT_RECORD, `${JSON.stringify(record)}\n`)
+      // A record from before enrolment would keep the volume timer working on a forgotten cluster.
+      const local = clusterDirectory(LOCAL_REPOSITORY, cluster)
+      if (readImportRecord(keys, local)?.caFingerprint === readImportRecord(keys, directory)?.caFingerprint)
+        keys.remove(`${local}/${IMPORT_RECORD}`)
+      keys.remove(`${directory}/${IMPORT_RECORD}`)
     },
     bootstrapToken() {
       const [token, madeAt] = (line('bootstrap-token') ?? '').split(' ')

@@ -2,13 +2,12 @@ import { existsSync } from 'node:fs'
 import { readIdentity } from './identity.ts'
 import { IMPORT_RECORD } from './import-record.ts'
 import type { Keystore } from './keystore.ts'
-import { clusterDirectory } from './file-keys.ts'
+import { clusterDirectory, LOCAL_REPOSITORY } from './file-keys.ts'
 import { repositoryPath } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 
-/** The repository id of clusters that `slipway apply` created without the app. */
-export const LOCAL_REPOSITORY = 'local'
+export { LOCAL_REPOSITORY }
 
 type Owner = Pick<ClusterSpec, 'name' | 'repository'>
 

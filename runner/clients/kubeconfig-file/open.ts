@@ -52,7 +52,7 @@ export async function openKubeconfig(source: KubeconfigFile, options: OpenOption
     what: `context "${context.name}" of ${source.file} is for another cluster: its CA has the fingerprint ${context.authorities.map(fingerprintOf).join(' or ')}, and the spec has ${expected}`,
     where: source.file,
     remedy:
-      "Set the connection's `file` and `context` in runner.yaml to this cluster's. If you replaced its CA, put the new fingerprint in the spec.",
+      "Set the connection's `file` and `context` in runner.yaml to this cluster's. If you replaced its CA, apply `lifecycle: destroy`, which only makes Slipway forget it, and import it again.",
     retry: 'never',
   })
 }

@@ -24,14 +24,18 @@ export interface DetectedEngine {
   readonly createdBySlipway: boolean
 }
 
-/** The GitOps engines whose CRDs a cluster has. Reads only API discovery and Slipway's record. */
-export async function detectEngines(kube: KubeApi): Promise<readonly DetectedEngine[]> {
-  const record = await readRecord(kube)
-  const created = record.get(ENGINE_CREATED) ?? record.get('engine.name')
-  const found: DetectedEngine[] = []
+/** The GitOps engines whose CRDs a cluster has. Reads only API discovery, which needs no RBAC rule. */
+export async function enginesIn(kube: KubeApi): Promise<readonly EngineName[]> {
+  const found: EngineName[] = []
   for (const name of ['flux', 'argocd', 'fleet'] as const) {
     const served = await Promise.all(KINDS[name].map(([apiVersion, kind]) => kube.serves(apiVersion, kind)))
-    if (served.includes(true)) found.push({ name, createdBySlipway: name === created })
+    if (served.includes(true)) found.push(name)
   }
   return found
+}
+
+/** The engines of an imported cluster, and whether Slipway installed them there. */
+export async function detectEngines(kube: KubeApi): Promise<readonly DetectedEngine[]> {
+  const created = (await readRecord(kube)).get(ENGINE_CREATED)
+  return (await enginesIn(kube)).map((name) => ({ name, createdBySlipway: name === created }))
 }

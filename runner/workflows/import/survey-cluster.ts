@@ -7,7 +7,7 @@ import type { EngineName } from '../../../src/core/spec/cluster-spec.ts'
 import { createDialer } from '../../clients/dial.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import { systemClock } from '../../clients/system-clock.ts'
-import { detectEngines } from '../../cluster/gitops/detect-engines.ts'
+import { enginesIn } from '../../cluster/gitops/detect-engines.ts'
 
 type KubeReader = Pick<KubeApi, 'list' | 'serves'>
 
@@ -24,7 +24,7 @@ export async function surveyCluster(
   const { kube, caFingerprint, context, server } = await openKubeconfig(kubeconfig, options)
   try {
     const version = await kube.version()
-    const engines = (await detectEngines(kube)).map(({ name }) => name)
+    const engines = await enginesIn(kube)
     const [nodes, classes, daemonSets, deployments, ...syncs] = await Promise.all([
       kube.list('v1', 'Node'),
       listIfAllowed(kube, 'storage.k8s.io/v1', 'StorageClass'),

@@ -50,7 +50,8 @@ export async function withTestNamespace(context: CheckContext, work: () => Promi
   } finally {
     for (const ref of isImported ? await leftovers() : [NAMESPACE_REF]) await kube.delete(ref)
   }
-  if (isImported) await awaitGone()
+  if (isImported && (await awaitGone()) === undefined)
+    context.progress(`the cluster is still deleting the test objects in ${NAMESPACE}`)
 }
 
 const isOurs = (object: KubeObject): boolean => appliersOf(object).includes(FIELD_MANAGER)

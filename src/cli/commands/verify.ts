@@ -13,7 +13,7 @@ export const verify: CommandSpec<{ readonly stress?: true }> = {
     ['--stress', 'Also load every free GPU for a minute, and print its peak temperature, utilisation and power'],
   ],
   details:
-    'Starts a small pod on every node and tests HTTP between them, writes to a volume of the default storage class, and connects to a LoadBalancer Service from this machine. On each GPU node it runs `nvidia-smi` and a CUDA sample. It checks certificate chains and Authentik, writes and reads a value in PostgreSQL and Valkey, and starts a notebook in JupyterHub. Pods that test a service run in its namespace, and all others in `slipway-verify`. They are deleted afterwards. It takes a few minutes, or longer if a notebook image must be pulled.',
+    'Starts a small pod on every node and tests HTTP between them, writes to a volume of the default storage class, and connects to a LoadBalancer Service from this machine. On each GPU node it runs `nvidia-smi` and a CUDA sample. It checks certificate chains and Authentik, writes and reads a value in PostgreSQL and Valkey, and starts a notebook in JupyterHub. Pods that test a service run in its namespace, and all others in `slipway-verify`. They are deleted afterwards. On an imported cluster it tests only the nodes, the network, volumes and the components that Slipway installed. It takes a few minutes, or longer if a notebook image must be pulled.',
   output:
     "{ findings: { about: string, state: 'fine' | 'warning' | 'problem' | 'not-looked-at', what: string, remedy?: string }[] }",
   exits: { 0: 'all checks that ran passed', 1: 'a check failed', 130: 'interrupted' },

@@ -1,26 +1,25 @@
-import { existsSync, globSync } from 'node:fs'
+import { existsSync, globSync, mkdtempDisposableSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createDialer } from '../../../../runner/clients/dial.ts'
 import { openKubeconfig } from '../../../../runner/clients/kubeconfig-file/open.ts'
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
-import { readRunnerConfig } from '../../../../runner/config.ts'
-import type { Lan } from '../../../../runner/lan/lan.ts'
 import { clustersIn } from '../../../../runner/state/backup-directory.ts'
+import { fileLanKeys } from '../../../../runner/state/file-keys.ts'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
-import { actions } from '../../../../runner/workflows/actions.ts'
-import { withLan } from '../../../../runner/workflows/lan-session.ts'
 import { readSnapshot } from '../../../../runner/workflows/observe/snapshot.ts'
+import { verifyCluster } from '../../../../runner/workflows/verify/verify-cluster.ts'
 import { openKube } from '../../../../runner/workflows/volumes.ts'
-import { parseClusterSpec } from '../../../../src/blueprint/spec.ts'
 import type { KubeObject } from '../../../../src/core/model/component.ts'
+import type { Finding } from '../../../../src/core/model/finding.ts'
 import type { Step } from '../../../../src/core/model/step.ts'
 import { newAgeKey } from '../../../../src/secrets/age.ts'
 import { kindsCoveredBy } from '../../../e2e/step-coverage.ts'
+import { fastForwardClock } from '../../../support/fast-clock.ts'
 import { startedCluster } from '../../sim/kube-fixture.ts'
-import { importedSite, kubeconfigWith } from './site.ts'
+import { type EngineStep, type ImportedSite, importedSite, kubeconfigWith } from './site.ts'
 
-const REPOSITORY = { sshUrl: 'ssh://git@github.com/ada/homelab.git', branch: 'main', knownHosts: ['github.com x y'] }
 const KUSTOMIZATION = { apiVersion: 'kustomize.toolkit.fluxcd.io/v1', kind: 'Kustomization' }
 const GIT_REPOSITORY = { apiVersion: 'source.toolkit.fluxcd.io/v1', kind: 'GitRepository' }
 const ROOT = { namespace: 'flux-system', name: 'flux-system' }
@@ -78,14 +77,12 @@ async function imported() {
       })
     }
   }
-  const config = () => readRunnerConfig(join(site.folder, 'runner.yaml'))
   return {
     ...site,
     kube,
     kubeconfig,
     written,
     userApplies,
-    config,
     bootstrapFlux: () =>
       userApplies(
         ...FLUX_CRDS,
@@ -93,15 +90,6 @@ async function imported() {
         { ...GIT_REPOSITORY, metadata: ROOT, status: status('True') },
         { ...KUSTOMIZATION, metadata: ROOT, spec: { path: './clusters/home', prune: true }, status: status('True') },
       ),
-    withLan<T>(work: (lan: Lan) => Promise<T>) {
-      const { spec, problems } = parseClusterSpec(
-        site.read('clusters/home/cluster.yaml'),
-        'clusters/home/cluster.yaml',
-        { repository: REPOSITORY },
-      )
-      expect(problems).toEqual([])
-      return withLan(config(), spec!, { fence: 1 }, work)
-    },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   }
 }
@@ -124,6 +112,21 @@ test("the first apply and the last write only the runner's record", async () => 
   expect([...first, ...(await kinds())]).toEqual(kindsCoveredBy('test/unit/runner/imported/apply.test.ts'))
   expect(stored()).toEqual([])
   expect(site.written).toEqual(new Set())
+})
+
+test('forgetting a cluster also deletes its record from before enrolment, but not that of a namesake', () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'slipway-imported-'))
+  const of = (repository: string) => fileLanKeys(fileKeystore(directory.path), repository, 'home', systemClock)
+  for (const [repository, caFingerprint] of [
+    ['local', 'a'],
+    ['1', 'a'],
+    ['2', 'b'],
+  ] as const)
+    of(repository).recordImport({ connection: 'home', caFingerprint })
+  of('2').recordImport(undefined)
+  expect(of('local').importRecord()).toBeDefined()
+  of('1').recordImport(undefined)
+  expect(of('local').importRecord()).toBeUndefined()
 })
 
 test("status, doctor and the snapshot show the cluster's nodes and the user's engine", async () => {
@@ -222,7 +225,6 @@ const unusedKubeconfig = (async () => {
   return started.cluster.kubeconfig('admin', 'https://127.0.0.1:1')
 })()
 
-const CONTEXT = { progress: () => undefined, signal: new AbortController().signal, deadline: Infinity }
 const SETTINGS = {
   apiVersion: 'v1',
   kind: 'ConfigMap',
@@ -231,33 +233,7 @@ const SETTINGS = {
 }
 const ACCOUNT = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'controller', labels: {} } }
 
-/** Runs an action without the planner, as if the cluster had changed since the plan. */
-function perform(
-  site: Awaited<ReturnType<typeof imported>>,
-  kind: 'install-engine' | 'point-engine' | 'apply-component' | 'remove-component',
-) {
-  return site.withLan(async (lan) => {
-    const { spec, engine } = lan
-    const [component] = engine.install(spec)
-    const digest = 'd'.repeat(64)
-    const step = {
-      kind,
-      engine: engine.name,
-      version: spec.gitops.version,
-      components: [component],
-      component: kind === 'remove-component' ? 'cilium' : component,
-      componentsDigest: digest,
-      componentDigest: digest,
-      objects: engine.point(spec, []),
-      objectsDigest: digest,
-      ageIdentity: true,
-    }
-    const withSources = Object.create(lan, {
-      sources: { value: { objects: async () => [...FLUX_CRDS, SETTINGS, ACCOUNT] } },
-    }) as Lan
-    await actions[kind].apply(step as never, withSources, CONTEXT)
-  })
-}
+const perform = (site: ImportedSite, kind: EngineStep) => site.perform(kind, [...FLUX_CRDS, SETTINGS, ACCOUNT])
 const NOT_OURS = { code: 'gitops.not-ours' }
 
 test('installs an engine with its keys in a cluster that has none, and stops once the user takes it over', async () => {
@@ -328,4 +304,33 @@ test('leaves the components alone that Slipway installed when it built the clust
   const [{ clusters }] = (await site.run('status --json')).json as [{ clusters: [{ facts: object }] }]
   expect(clusters[0].facts).toHaveProperty('kubernetes.components', {})
   await expect(perform(site, 'remove-component')).rejects.toMatchObject(NOT_OURS)
+})
+
+test('verify creates no volume that would stay, and removes its namespace', async () => {
+  await using site = await imported()
+  const annotations = { 'storageclass.kubernetes.io/is-default-class': 'true' }
+  await site.userApplies({
+    apiVersion: 'storage.k8s.io/v1',
+    kind: 'StorageClass',
+    metadata: { name: 'nas', annotations },
+    provisioner: 'nas',
+    reclaimPolicy: 'Retain',
+  })
+  const findings: Finding[] = []
+  const verification = {
+    found: (finding: Finding) => void findings.push(finding),
+    progress: () => undefined,
+    signal: new AbortController().signal,
+  }
+  const clock = fastForwardClock({ now: () => 0, sleep: async () => undefined })
+  await site.withLan((lan) => verifyCluster({ lan, ...verification }), { clock })
+  expect(findings.filter(({ state }) => state === 'not-looked-at').map(({ about }) => about)).toEqual([
+    'GPUs',
+    'volumes',
+    'addresses for the LAN',
+  ])
+  expect(site.written).toContain('Namespace slipway-verify')
+  await expect
+    .poll(() => site.kube.get({ apiVersion: 'v1', kind: 'Namespace', name: 'slipway-verify' }))
+    .toBeUndefined()
 })
