@@ -198,7 +198,7 @@ export interface SimForge extends AsyncDisposable {
   annotations(fullName: string, sha: string): Promise<readonly SimAnnotation[]>
   deployKeys(fullName: string): Promise<readonly SimDeployKey[]>
   /** Simulates a user adding a read-only deploy key on the settings page. */
-  addDeployKey(fullName: string, login: string, title: string, publicKey: string): Promise<void>
+  addDeployKey(fullName: string, login: string, title: string, publicKey: string, access?: 'write'): Promise<void>
   /** Simulates a user deleting the deploy key with this title. */
   deleteDeployKey(fullName: string, title: string): Promise<void>
   deployments(fullName: string): Promise<readonly SimDeployment[]>

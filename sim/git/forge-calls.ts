@@ -175,12 +175,12 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
         readOnly,
         lastUsed,
       })),
-    async addDeployKey(name, login, title, publicKey) {
+    async addDeployKey(name, login, title, publicKey, access) {
       const key = parsePublicKey(publicKey)
       if (key === undefined) throw new Error('not an OpenSSH public key')
       hosting.addDeployKey(findRepository(hosting, name), key, {
         title,
-        readOnly: true,
+        readOnly: access !== 'write',
         addedBy: personNamed(hosting, login),
       })
     },

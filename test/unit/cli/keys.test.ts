@@ -170,6 +170,16 @@ describe('slipway keys', () => {
     expect(secrets.err).toContain('no runner has reported an age key for home')
   })
 
+  test('rotate removes a named age key only with --secrets, from an engine of the user', async () => {
+    const recipient = `age1${'q'.repeat(58)}`
+    expect((await run('keys', 'rotate', 'home', '--remove', recipient)).err).toContain('--remove needs --secrets')
+    const built = await run('keys', 'rotate', 'home', '--secrets', '--remove', recipient)
+    expect(built.err).toContain('home has no engine of your own')
+    const mistaken = await run('keys', 'rotate', 'home', '--secrets', '--remove', 'AGE-SECRET-KEY-1QQQ')
+    expect(mistaken.status).toBe(1)
+    expect(mistaken.err).not.toContain('1QQQ')
+  })
+
   test('explains the alternatives when there is no app', async () => {
     const rotate = await slipway(place.folder, ['keys', 'rotate', 'home'])
     expect(rotate.err).toContain('rotation.nothing-named')
