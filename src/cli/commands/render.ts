@@ -21,6 +21,8 @@ import { noOrigin } from '../../forge/local/index.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
 import { openWorkspace, readClusters, type Workspace } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
+import { assertEngineInstallable, isFirstBundle } from '../workspace/first-bundle.ts'
+import { findRunnerConfig } from '../workspace/runner-file.ts'
 import { sourceWarningText } from '../workspace/gitops-source.ts'
 import { Problem } from '../../core/model/problem.ts'
 
@@ -28,6 +30,8 @@ interface Rendered {
   readonly cluster: string
   readonly files: Bundle
   readonly changes: readonly BundleChange[]
+  /** The spec of an imported cluster that has no bundle yet. */
+  readonly newEngine?: ClusterSpec
   /** The user's apps directory, if it is empty and gets no starter files. */
   readonly emptyApps?: string
   /** A warning about component credentials that are missing from the repository. */
@@ -42,7 +46,7 @@ export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: b
     ['--stdout', 'Print the files instead of writing them'],
   ],
   details:
-    'Slipway owns `gitops/` and removes files there that the spec no longer produces. The first render also creates a starter `apps/` directory if there is none. Nothing else is modified. The app does the same on pull requests.',
+    'Slipway owns `gitops/` and removes files there that the spec no longer produces. The first render also creates a starter `apps/` directory if there is none. Nothing else is modified. The app does the same on pull requests. Before the first bundle of an imported cluster, it checks through `runner.yaml` that the cluster runs no other engine.',
   output:
     "{ clusters: { cluster: string, changes: { path: string, change: 'added' | 'changed' | 'removed' }[], files?: Record<string, string> }[], written: boolean }",
   exits: { 0: 'the files are up to date or were written', 1: 'error', 2: 'with `--check`: files differ' },
@@ -64,6 +68,8 @@ export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: b
     printError(sourceWarningText(workspace.copy, specs))
     const rendered = await Promise.all(specs.map((spec) => renderCluster(workspace, spec)))
     const written = options.check !== true && options.stdout !== true
+    for (const spec of written ? rendered.flatMap(({ newEngine }) => newEngine ?? []) : [])
+      await assertEngineInstallable(await findRunnerConfig(workspace.copy.root, globals, terminal), spec)
     if (written) for (const one of rendered) write(workspace.copy.root, one)
     const changes = rendered.flatMap((one) => one.changes)
     if (options.stdout === true)
@@ -118,6 +124,7 @@ async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<R
     cluster: spec.name,
     files,
     changes: bundleChanges(present, files),
+    ...(spec.imported !== undefined && isFirstBundle(present, implied.bundle) && { newEngine: spec }),
     ...(there.apps || isSeeded(there) || spec.gitops.engine === 'none' ? {} : { emptyApps: apps }),
     ...(credentialWarning === undefined ? {} : { credentialWarning }),
   }
