@@ -29,8 +29,10 @@ export const sync: CommandSpec<{ readonly wait: boolean }> = {
     if (options.wait) printError(`· waiting for ${cluster} to reconcile\n`)
     const status = await withExistingCluster(config, spec, (lan) =>
       syncCluster(lan, options.wait ? WAIT_MS : 0, interrupted),
-    )
-    if (interrupted.aborted) return INTERRUPTED
+    ).catch((error: unknown) => {
+      if (!interrupted.aborted) throw error
+    })
+    if (status === undefined || interrupted.aborted) return INTERRUPTED
     json({ cluster, ...(options.wait && { status }) })
     const { state, commit, message } = status
     if (!options.wait) print(`✔ Requested a reconciliation of ${cluster}.\n`)

@@ -326,6 +326,11 @@ describe('slipway apply without the app', () => {
     ])
   })
 
+  test('an interrupted sync exits with 130 and reports no error', async () => {
+    const { status, json } = await run(['sync', 'home', '--json'], { interrupted: AbortSignal.abort() })
+    expect([status, json]).toEqual([130, []])
+  })
+
   test('kubeconfig --merge adds one context however often it runs', async () => {
     const merge = async () => (await run(['kubeconfig', 'home', '--merge', '-o', 'kube/config', '--json'])).json[0]
     expect([await merge(), await merge()]).toMatchObject([{ context: 'home' }, { context: 'home' }])
