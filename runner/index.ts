@@ -26,6 +26,7 @@ export {
   assertClusterExists,
   inspectCluster,
   wasApplied,
+  detachedDirectory,
   withExistingCluster,
   withLan,
 } from './workflows/lan-session.ts'

@@ -8,7 +8,8 @@ import { repositoryWithCredentials, repositoryOfCluster } from '../state/stored-
 import { type LanAccess, lanAccess } from './lan-access.ts'
 import type { Facts } from '../../src/core/model/facts.ts'
 import { detachedProblem } from '../../src/core/model/detached.ts'
-import { readDetachment } from '../state/detachment.ts'
+import { clusterDirectory } from '../state/file-keys.ts'
+import { isDetached, readDetachment } from '../state/detachment.ts'
 
 export interface LanSession {
   /** 0 for read-only access. */
@@ -66,6 +67,16 @@ export function assertNotDetached(config: RunnerConfig, spec: ClusterSpec): void
   const keys = fileKeystore(config.state)
   const detachment = readDetachment(keys, repositoryOfCluster(keys, spec), spec.name)
   if (detachment !== undefined) throw detachedProblem(spec.name, detachment.since)
+}
+
+/** The directory that records a cluster as detached, if it is. */
+export function detachedDirectory(
+  config: RunnerConfig,
+  cluster: Parameters<typeof repositoryOfCluster>[1],
+): string | undefined {
+  const keys = fileKeystore(config.state)
+  const repository = repositoryOfCluster(keys, cluster)
+  return isDetached(keys, repository, cluster.name) ? keys.path(clusterDirectory(repository, cluster.name)) : undefined
 }
 
 /** Gathers a cluster's current facts. Changes nothing. */

@@ -328,3 +328,57 @@ test("does without workloads and storage classes, but not without the engine's o
   kube.forbidden = ['DaemonSet', 'Deployment', 'StorageClass']
   expect(await place.json()).toMatchObject({ cluster: 'home', unsupported: [] })
 })
+
+describe('after the import', () => {
+  const BUNDLE = 'clusters/home/gitops'
+  function askForFlux(place: ReturnType<typeof site>): void {
+    writeFileSync(place.path(FILE), place.read(FILE).replace(/^ {2}gitops:[^]*/m, '  gitops: { engine: flux }\n'))
+  }
+  const render = (place: ReturnType<typeof site>) => slipway(place.folder, ['render', '--json'])
+
+  test("render writes no bundle where the user's engine runs, or if that cannot be checked", async () => {
+    using place = site(bootstrap('./'), { [`${BUNDLE}/kustomization.yaml`]: '# mine\n' })
+    await place.run()
+    askForFlux(place)
+    const before = place.added()
+    expect((await render(place)).json[0]).toMatchObject(refused('plan.foreign-engine'))
+    rmSync(place.path('runner.yaml'))
+    expect((await render(place)).json[0]).toMatchObject(refused('runner.no-config'))
+    expect(place.added()).toEqual(before)
+    expect(place.read(`${BUNDLE}/kustomization.yaml`)).toBe('# mine\n')
+  })
+
+  test('render needs the cluster only for its first bundle', async () => {
+    using place = site([])
+    await place.run()
+    askForFlux(place)
+    expect((await render(place)).json[0]).toMatchObject({ written: true })
+    expect(place.added()).toContain(`${BUNDLE}/flux-system/gotk-sync.yaml`)
+    rmSync(place.path('runner.yaml'))
+    expect((await render(place)).status).toBe(0)
+  })
+
+  test('refuses the name of a detached cluster until its record is moved away', async () => {
+    using place = site([])
+    await place.run()
+    const directory = place.path('.slipway/clusters/local/home')
+    mkdirSync(directory, { recursive: true, mode: 0o700 })
+    writeFileSync(join(directory, 'detached.json'), '{}', { mode: 0o600 })
+    expect(await place.json()).toMatchObject({
+      problems: [{ code: 'cluster.detached', remedy: expect.stringContaining(directory) }],
+    })
+    rmSync(directory, { recursive: true })
+    expect((await place.run()).status).toBe(0)
+  })
+
+  test('a second import gives only advice that still applies', async () => {
+    using place = site(bootstrap())
+    await place.run()
+    writeFileSync(place.path(FILE), place.read(FILE).replace('# storage:', 'storage:'))
+    expect(await place.json()).toMatchObject({ recommendations: [] })
+    copyFileSync(kube.kubeconfig, place.path('copy.conf'))
+    expect(await place.json('--kubeconfig', 'copy.conf')).toMatchObject({
+      problems: [{ code: 'import.connection-taken', remedy: expect.not.stringContaining('--connection') }],
+    })
+  })
+})

@@ -1,6 +1,6 @@
 import { appendFileSync, readFileSync } from 'node:fs'
 import { delimiter, relative, resolve } from 'node:path'
-import { surveyCluster } from '../../../../runner/index.ts'
+import { detachedDirectory, surveyCluster } from '../../../../runner/index.ts'
 import { STARTER } from '../../../../templates/starters/cluster.ts'
 import { parseClusterSpec } from '../../../blueprint/spec.ts'
 import { importedClusterFile } from '../../../core/import/cluster-file.ts'
@@ -10,6 +10,7 @@ import type { ClusterSurvey, Unsupported } from '../../../core/import/survey.ts'
 import { clusterFile, POLICY_FILE, yamlNames } from '../../../core/layout.ts'
 import { baseName } from '../../../core/manifests/paths.ts'
 import { Problem } from '../../../core/model/problem.ts'
+import type { ClusterSpec } from '../../../core/spec/cluster-spec.ts'
 import { dnsLabel } from '../../../core/spec/notation.ts'
 import { writablePath } from '../../../forge/local/working-copy.ts'
 import type { Call } from '../../call.ts'
@@ -45,6 +46,8 @@ export interface Imported {
   readonly server: string
   readonly survey: ClusterSurvey
   readonly root: Root | undefined
+  /** The spec, if the cluster was imported before. */
+  readonly earlier: ClusterSpec | undefined
   readonly recipients: readonly string[]
   readonly unsupported: readonly Unsupported[]
   readonly files: readonly WrittenFile[]
@@ -82,6 +85,7 @@ export async function importCluster(
   const known = clusters.find(({ spec }) => spec?.imported?.caFingerprint === survey.caFingerprint)
   const cluster = args[0] ?? known?.cluster ?? nameIn(root) ?? STARTER.name
   assertUnused(cluster, clusters, known)
+  assertNotDetached(site, cluster, origin.sshUrl)
   const connection = known?.spec?.imported?.connection ?? options.connection ?? cluster
   const file = known?.file ?? clusterFile(cluster)
   const hasEngine = survey.engines.length > 0
@@ -93,7 +97,7 @@ export async function importCluster(
   const texts = new Map([...checkout.texts, ...(await workspace.read([policy])), [file, text]])
   const excluded = new Map(exclusions([file, policy], survey, { ...checkout, texts }))
   const entry = { cluster, connection, file: kubeconfig, context, repository: origin.path, app, proxy: options.proxy }
-  assertConnectionFree(site.runner, entry)
+  assertConnectionFree(site.runner, entry, known !== undefined)
   for (const path of [file, ...excluded.keys()]) writablePath(site.root, path)
 
   // The exclusions come first, so that an interrupted import leaves no file that would break the engine.
@@ -108,6 +112,7 @@ export async function importCluster(
     server,
     survey,
     root,
+    earlier: known?.spec,
     recipients: sops.recipients,
     unsupported: [...unsupported, ...sops.unsupported, ...foreignFiles(clusters)],
     files,
@@ -160,6 +165,18 @@ function assertUnused(name: string, clusters: readonly ParsedCluster[], known: P
     code: 'cli.output',
     what: known ? `this cluster is already imported in ${known.file}` : `${taken.file} exists and was not overwritten`,
     remedy: known ? `Use its name, ${known.cluster}.` : 'Pass another name for the cluster.',
+    retry: 'never',
+  })
+}
+
+/** The runner plans nothing for the name of a detached cluster, so the import would have no effect. */
+function assertNotDetached({ runner }: Site, name: string, sshUrl: string): void {
+  const directory = runner && detachedDirectory(runner, { name, repository: { ...NO_ORIGIN, sshUrl } })
+  if (directory === undefined) return
+  throw new Problem({
+    code: 'cluster.detached',
+    what: `${name} was detached, and the runner still has the record of that`,
+    remedy: `To use the name again, move ${directory} out of the state directory and repeat the import. It may hold keys and backups.`,
     retry: 'never',
   })
 }

@@ -28,14 +28,18 @@ export function observedRows({ server, survey, root, recipients }: Imported): re
 }
 
 /** What the user may want to turn on after the import. */
-export function recommendations({ cluster, survey }: Imported): readonly string[] {
+export function recommendations({ cluster, survey, earlier }: Imported): readonly string[] {
   const file = clusterFile(cluster)
   const deleting = survey.storageClasses
     .filter(({ reclaimPolicy }) => reclaimPolicy === 'Delete')
     .map(({ name }) => name)
   const risk = deleting.length === 0 ? '' : ` Deleting a claim of ${deleting.join(' or ')} deletes its data at once.`
   return [
-    `Retained volumes are off.${risk} To keep the data for a week, apply the import, then set \`storage: { retainDeleted: 7d }\` in ${file}.`,
+    ...(earlier?.storage === undefined
+      ? [
+          `Retained volumes are off.${risk} To keep the data for a week, apply the import, then set \`storage: { retainDeleted: 7d }\` in ${file}.`,
+        ]
+      : []),
     ...(survey.engines.length > 0
       ? []
       : [

@@ -20,8 +20,11 @@ export interface RunnerEntry {
   readonly proxy: string | undefined
 }
 
-/** @throws Problem `import.connection-taken` if the name already stands for something else. */
-export function assertConnectionFree(runner: RunnerConfig | undefined, entry: RunnerEntry): void {
+/**
+ * @param isInSpec - An existing cluster file names the connection, so `--connection` has no effect.
+ * @throws Problem `import.connection-taken` if the name already stands for something else.
+ */
+export function assertConnectionFree(runner: RunnerConfig | undefined, entry: RunnerEntry, isInSpec: boolean): void {
   const present = runner?.connections[entry.connection]
   if (runner === undefined || present === undefined) return
   const isSame =
@@ -33,7 +36,9 @@ export function assertConnectionFree(runner: RunnerConfig | undefined, entry: Ru
   throw new Problem({
     code: 'import.connection-taken',
     what: `${runner.file} already has another connection named "${entry.connection}"`,
-    remedy: 'Choose another name with --connection, or remove that connection.',
+    remedy: isInSpec
+      ? `${entry.cluster} is already imported. Pass that connection's file with --kubeconfig, or change its \`file\` and \`context\` in runner.yaml.`
+      : 'Choose another name with --connection, or remove that connection.',
     retry: 'never',
   })
 }
