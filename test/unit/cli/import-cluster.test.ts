@@ -371,6 +371,17 @@ describe('after the import', () => {
     expect((await place.run()).status).toBe(0)
   })
 
+  test('keeps the file of a cluster with another CA, and says how to replace it', async () => {
+    using place = site([])
+    await place.run()
+    const text = place.read(FILE).replace(kube.caFingerprint, `sha256:${'a'.repeat(64)}`)
+    writeFileSync(place.path(FILE), text)
+    expect(await place.json()).toMatchObject({
+      problems: [{ code: 'cli.output', remedy: expect.stringContaining('lifecycle: destroy') }],
+    })
+    expect(place.read(FILE)).toBe(text)
+  })
+
   test('a second import gives only advice that still applies', async () => {
     using place = site(bootstrap())
     await place.run()

@@ -161,6 +161,13 @@ function assertName(subject: string, name: string | undefined): void {
 function assertUnused(name: string, clusters: readonly ParsedCluster[], known: ParsedCluster | undefined): void {
   const taken = known ?? clusters.find(({ cluster }) => cluster === name)
   if (taken === undefined || known?.cluster === name) return
+  if (known === undefined && taken.spec?.imported !== undefined)
+    throw new Problem({
+      code: 'cli.output',
+      what: `${taken.file} is for a cluster with another CA, and was not overwritten`,
+      remedy: `Pass another name for this cluster. If you replaced the CA of ${name}, apply \`lifecycle: destroy\`, which only makes Slipway forget it, delete that file, and import it again.`,
+      retry: 'never',
+    })
   throw new Problem({
     code: 'cli.output',
     what: known ? `this cluster is already imported in ${known.file}` : `${taken.file} exists and was not overwritten`,
