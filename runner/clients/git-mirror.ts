@@ -180,8 +180,8 @@ function gitEnvironment(keyFile: string, knownHosts: string): Readonly<Record<st
   const options = [
     '-F',
     '/dev/null',
-    '-i',
-    keyFile,
+    '-o',
+    `IdentityFile=${sshPath(keyFile)}`,
     '-o',
     'IdentitiesOnly=yes',
     '-o',
@@ -189,7 +189,7 @@ function gitEnvironment(keyFile: string, knownHosts: string): Readonly<Record<st
     '-o',
     'StrictHostKeyChecking=yes',
     '-o',
-    `UserKnownHostsFile=${knownHosts}`,
+    `UserKnownHostsFile=${sshPath(knownHosts)}`,
     '-o',
     'GlobalKnownHostsFile=/dev/null',
     '-o',
@@ -256,4 +256,9 @@ async function runGit(args: readonly string[], env: Readonly<Record<string, stri
 
 function relativeTo(directory: string, path: string): string {
   return path.startsWith(`${directory}/`) ? path.slice(directory.length + 1) : path
+}
+
+/** In an option, ssh splits a path at spaces and expands `%`. */
+function sshPath(path: string): string {
+  return `"${path.replaceAll('%', '%%').replace(/["\\]/g, '\\$&')}"`
 }

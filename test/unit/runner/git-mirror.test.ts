@@ -50,7 +50,7 @@ describe('the mirror of a repository', () => {
     })
     const [info] = await forge.repositories()
     repository = info!.git
-    keys = fileKeystore(join(folder, 'state'))
+    keys = fileKeystore(join(folder, 'my 100% state'))
     const pair = await keys.sshKey('git/1/key', 'slipway')
     privateKey = pair.privateKey
     await forge.registerDeployKey(info!, 'runner', pair.publicKey)
