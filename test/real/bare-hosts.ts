@@ -10,7 +10,7 @@ const ROOT = join(import.meta.dirname, '../..')
 /** Above the numbers of the machines that the hypervisor creates. */
 const FIRST_NUMBER = 31
 
-/** Pre-installed machines that the runner can log in to. */
+/** Pre-installed machines. */
 export interface BareHosts extends AsyncDisposable {
   host(name: string): Machine
   /** A spec with these machines instead of VMs. The first is the control plane. */
@@ -19,12 +19,12 @@ export interface BareHosts extends AsyncDisposable {
   prepareByHand(name: string): Promise<void>
 }
 
-export async function openBareHosts(site: RealEnvironment, names: readonly string[]): Promise<BareHosts> {
+/** @param authorizedKeys - Defaults to the runner's key. */
+export async function openBareHosts(site: RealEnvironment, names: readonly string[], authorizedKeys = [readFileSync(join(site.folder, 'state/site/key.pub'), 'utf8').trim()]): Promise<BareHosts> {
   const parts = new AsyncDisposableStack()
   try {
     const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, site.network, 'hosts')).path
     const root = await rootFilesystem(ARTIFACT_CACHE)
-    const key = readFileSync(join(site.folder, 'state/site/key.pub'), 'utf8').trim()
     const hosts = new Map<string, Machine>()
     for (const [n, name] of names.entries()) {
       const machine = await openMachine({
@@ -33,7 +33,7 @@ export async function openBareHosts(site: RealEnvironment, names: readonly strin
         network: site.network,
         root,
         folder: join(disks, name),
-        authorizedKeys: [key],
+        authorizedKeys,
         debian: site.lab.debian,
       })
       hosts.set(name, parts.use(machine))

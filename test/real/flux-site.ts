@@ -10,6 +10,8 @@ import { openSite, type Site } from '../../lab/site.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 
 const FLUX = '2.9.4'
+/** The path of Flux's manifests among the site's files. */
+export const FLUX_INSTALL = `github.com/fluxcd/flux2/releases/download/v${FLUX}/install.yaml`
 
 export interface FluxSiteOptions {
   /** The newest release first. */
@@ -39,7 +41,7 @@ export async function openFluxSite(network: LabNetwork, files: string, options: 
       report: (line) => console.log(line),
     }),
   )
-  const install = join(files, `github.com/fluxcd/flux2/releases/download/v${FLUX}/install.yaml`)
+  const install = join(files, FLUX_INSTALL)
   mkdirSync(dirname(install), { recursive: true })
   const kubectl = join(artifactDirectory(ARTIFACT_CACHE, kubernetes(newest)), 'kubectl')
   writeFileSync(install, await fluxManifests(FLUX, kubectl))
