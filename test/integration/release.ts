@@ -1,17 +1,21 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { userEnvironment } from '../support/installed-package.ts'
 
 /** The checkout that the tests run from. */
 export const CURRENT = join(import.meta.dirname, '../..')
 
+const unpacked = new Map<string, string>()
+
 /**
- * Unpacks an earlier commit of this repository and returns its directory. It shares this checkout's node_modules, which
- * still has every package that the releases under test import.
+ * Unpacks an earlier commit of this repository, installs the libraries of its own lock file, and returns its directory.
  */
 export function unpackRelease(commit: string): string {
+  const known = unpacked.get(commit)
+  if (known !== undefined && existsSync(known)) return known
   const root = mkdtempSync(join(tmpdir(), `slipway-${commit}-`))
   const archive = join(root, 'release.tar')
   try {
@@ -20,7 +24,8 @@ export function unpackRelease(commit: string): string {
     throw new Error(`This test needs commit ${commit}. In a shallow clone, run: git fetch --unshallow`, { cause })
   }
   execFileSync('tar', ['-xf', archive, '-C', root])
-  symlinkSync(join(CURRENT, 'node_modules'), join(root, 'node_modules'))
+  execFileSync('npm', ['ci', '--ignore-scripts', '--omit=optional'], { cwd: root, env: userEnvironment, stdio: 'pipe' })
+  unpacked.set(commit, root)
   return root
 }
 

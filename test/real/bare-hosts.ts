@@ -20,7 +20,11 @@ export interface BareHosts extends AsyncDisposable {
 }
 
 /** @param authorizedKeys - Defaults to the runner's key. */
-export async function openBareHosts(site: RealEnvironment, names: readonly string[], authorizedKeys = [readFileSync(join(site.folder, 'state/site/key.pub'), 'utf8').trim()]): Promise<BareHosts> {
+export async function openBareHosts(
+  site: RealEnvironment,
+  names: readonly string[],
+  authorizedKeys = [readFileSync(join(site.folder, 'state/site/key.pub'), 'utf8').trim()],
+): Promise<BareHosts> {
   const parts = new AsyncDisposableStack()
   try {
     const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, site.network, 'hosts')).path

@@ -129,7 +129,9 @@ git add -A; git commit -qm 'Import ${name}'; git push -q origin ${name}; git sho
 
     test("pull requests to the user's own tree are reviewed", async () => {
       const list = await main('apps/notes/kustomization.yaml')
-      const harmful = await site.openPullRequest({ 'apps/notes/kustomization.yaml': list.replace('- volume.yaml\n', '') })
+      const harmful = await site.openPullRequest({
+        'apps/notes/kustomization.yaml': list.replace('- volume.yaml\n', ''),
+      })
       const plan = await site.plan(harmful)
       console.log(plan)
       expect(plan).toContain('PersistentVolumeClaim')

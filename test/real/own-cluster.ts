@@ -134,7 +134,12 @@ export async function bootstrapFlux(site: RealEnvironment, cluster: OwnCluster) 
   const directory = mkdtempSync(join(site.folder, 'owner-'))
   const read = (name: string) => readFileSync(join(directory, name), 'utf8').trim()
   const run = (file: string, args: readonly string[], keyFile = join(directory, 'age.agekey')) =>
-    execFileSync(file, args, { cwd: directory, encoding: 'utf8', stdio: 'pipe', env: { ...process.env, SOPS_AGE_KEY_FILE: keyFile } })
+    execFileSync(file, args, {
+      cwd: directory,
+      encoding: 'utf8',
+      stdio: 'pipe',
+      env: { ...process.env, SOPS_AGE_KEY_FILE: keyFile },
+    })
   run('ssh-keygen', ['-q', '-t', 'ecdsa', '-b', '384', '-N', '', '-C', '', '-f', 'identity'])
   run('age-keygen', ['-o', 'age.agekey'])
   const recipient = run('age-keygen', ['-y', 'age.agekey']).trim()
