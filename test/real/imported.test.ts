@@ -216,7 +216,9 @@ git commit -qam 'Install Flux'; git push -q origin engine`)
         kubectl -n flux-system wait --for=condition=Ready kustomization --all --timeout=120s
         kubectl wait --for=condition=Available deployment --all -A --timeout=120s`)
       await shell('slipway verify second')
-      expect(await plain.run(HOST_FILES)).toBe(files)
+      // The provisioner created its directory for the test volume.
+      const now = (await plain.run(HOST_FILES)).split('\n')
+      expect(now.toSorted()).toEqual([...files.split('\n'), 'local-path'].toSorted())
     })
   },
 )
