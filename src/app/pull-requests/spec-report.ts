@@ -6,12 +6,12 @@ import { findExposures } from '../../secrets/check/embedded.ts'
 import { redact } from '../../secrets/redact.ts'
 import type { Derived } from '../repository/derive-cluster.ts'
 
-/** What a comment says about a cluster besides its plan. It follows from the repository alone. */
+/** What a comment says about a cluster besides its plan. */
 export type SpecReport = Pick<ClusterPlanReport, 'components' | 'existing' | 'plaintextValues'>
 
 /** @param previous - The cluster at the merge base, if the pull request changes an existing spec. */
 export function specReport(
-  { spec, components }: Derived,
+  { spec, components, facts }: Derived,
   previous: Derived | undefined,
   sameSpec: boolean,
 ): SpecReport {
@@ -19,10 +19,13 @@ export function specReport(
   const isNew = previous === undefined && !sameSpec
   const before = isNew ? [] : previous?.components
   const plaintextValues = valuesChanges(undefined, spec).flatMap(plaintextFields)
+  const warnings = plaintextValues.length > 0 ? { plaintextValues } : {}
+  // The spec of a detached cluster is never applied, so its changes would be false promises.
+  if (facts?.facts.detached !== undefined) return warnings
   return {
     ...(before && components && { components: componentChanges(before, components) }),
     ...(!isNew && { existing: specChanges(previous?.spec, spec) }),
-    ...(plaintextValues.length > 0 && { plaintextValues }),
+    ...warnings,
   }
 }
 
