@@ -39,7 +39,7 @@ export const GLOBAL_OPTIONS: readonly (readonly [flags: string, text: string])[]
   ],
   [
     '--known-hosts <file>',
-    'SSH host keys of the `origin` remote (those of github.com and gitlab.com are built in, and `setup` stores others) and of `init --host`',
+    'SSH host keys of the `origin` remote (those of github.com and gitlab.com are built in, and `setup` and `apply` store others) and of `init --host`',
   ],
   ['--no-color', 'Disable coloured output (same as setting NO_COLOR)'],
   ['--debug', 'Print a stack trace on errors'],

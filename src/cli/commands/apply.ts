@@ -25,6 +25,8 @@ import { requireRunnerConfig, runnerWarningText } from '../workspace/runner-file
 import { Problem } from '../../core/model/problem.ts'
 import { type Part, PARTS } from '../../core/model/step.ts'
 import { visible } from '../../core/report/escape.ts'
+import { rememberHostKeys } from '../../forge/local/origin-record.ts'
+import { forgeAt } from '../../core/forges.ts'
 
 interface ApplyOptions {
   readonly yes?: boolean
@@ -119,6 +121,9 @@ export const apply: CommandSpec<ApplyOptions> = {
         volumeChanged: (text) => call.printError(`· ${visible(text)}\n`),
       },
     )
+    // The cluster now has these keys, so later commands must plan with them.
+    if (result.outcome === 'succeeded' && globals.knownHosts !== undefined && forgeAt(copy.origin?.host ?? '') === undefined)
+      await rememberHostKeys(copy.root, copy.repository.knownHosts).catch(() => undefined)
     return report(spec.name, result, call)
   },
 }

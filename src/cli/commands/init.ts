@@ -1,5 +1,4 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { resolve } from 'node:path'
 import { STARTER } from '../../../templates/starters/cluster.ts'
 import { sopsRule, starterIgnore, starterPolicy } from '../../../templates/starters/repository.ts'
 import { sampleApps } from '../../../templates/starters/samples.ts'
@@ -18,6 +17,7 @@ import { RECOVERY_FILE } from '../secrets/recovery-key.ts'
 import { recoveryOf, sopsFor } from '../init/recipients.ts'
 import { starterOf, type StarterOptions } from '../init/starter.ts'
 import { extend, writeNew } from '../init/write-files.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 const RUNNER_EXAMPLE = 'runner.example.yaml'
 
@@ -77,7 +77,7 @@ export const init: CommandSpec<InitOptions> = {
       {
         cwd: terminal.cwd,
         home: terminal.environment['HOME'],
-        knownHosts: globals.knownHosts && resolve(terminal.cwd, globals.knownHosts),
+        knownHosts: globals.knownHosts && resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME']),
       },
     )
     const target = (path: string): string => writablePath(copy.root, path)

@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, resolve } from 'node:path'
+import { dirname } from 'node:path'
 import {
   clusterDirectory,
   enrolledFor,
@@ -15,6 +15,7 @@ import type { CommandSpec } from '../command.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { writeFileAtomic } from '../secrets/file-io.ts'
 import { defaultKubeconfig, mergeKubeconfig } from '../workspace/merge-kubeconfig.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?: boolean; readonly merge?: boolean }> =
   {
@@ -34,7 +35,7 @@ export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?
       const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
       const text = await storedKubeconfig(await requireRunnerConfig(root, globals, terminal), cluster, root)
       if (options.merge === true) {
-        const file = resolve(terminal.cwd, options.output ?? defaultKubeconfig(terminal))
+        const file = resolvePath(options.output ?? defaultKubeconfig(terminal), terminal.cwd, terminal.environment['HOME'])
         const existing = existsSync(file) ? readFileSync(file) : undefined
         const { text: merged, context } = mergeKubeconfig(existing?.toString() ?? '', file, text, cluster)
         mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
@@ -49,7 +50,7 @@ export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?
         json({ cluster, kubeconfig: text })
         return 0
       }
-      const file = resolve(terminal.cwd, options.output)
+      const file = resolvePath(options.output, terminal.cwd, terminal.environment['HOME'])
       writePrivate(file, text, options.force === true)
       printError(`✔ ${file}\n\nNext: kubectl --kubeconfig ${file} get nodes\n`)
       json({ cluster, file })

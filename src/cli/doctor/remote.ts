@@ -23,7 +23,7 @@ function hostKeyWarnings(specs: readonly ClusterSpec[]): readonly Pick<Finding, 
     : [
         {
           what: unknown.what,
-          remedy: 'Pass --known-hosts FILE to `apply`, and to `plan` and `status` once the cluster exists.',
+          remedy: 'Pass --known-hosts FILE to `apply`, which stores the keys in this clone.',
         },
       ]
 }

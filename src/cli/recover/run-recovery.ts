@@ -1,6 +1,5 @@
 import { createReadStream, statSync } from 'node:fs'
 import { builtSpec } from '../../core/spec/built-spec.ts'
-import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import {
   enrolledFor,
@@ -24,6 +23,7 @@ import { openRecoveryApp } from './open-app.ts'
 import type { RecoverOptions } from './options.ts'
 import { prepareSite } from './prepare-site.ts'
 import { proposalText, resultText } from './report.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 /** Every phase either only reads or can be repeated, so an interrupted recovery is resumed by running it again. */
 export async function runRecovery(call: Call<RecoverOptions>): Promise<number> {
@@ -109,7 +109,7 @@ async function readBackup({ options, args, globals, terminal }: Call<RecoverOpti
     args.length === 0 ? [] : await readClusters(await openWorkspace(globals, terminal), args.slice(0, 1))
   // An imported cluster has no backups, and a new runner needs only its kubeconfig.
   if (requested?.spec !== undefined) builtSpec(requested.spec)
-  const file = options.from === undefined ? undefined : resolve(terminal.cwd, options.from)
+  const file = options.from === undefined ? undefined : resolvePath(options.from, terminal.cwd, terminal.environment['HOME'])
   if (file === undefined || statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
     throw new Problem({
       code: 'cli.argument',

@@ -1,6 +1,6 @@
-import { resolve } from 'node:path'
 import type { Call } from '../call.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 export function workingDirectory({ globals, terminal }: Pick<Call<unknown>, 'globals' | 'terminal'>): string {
-  return globals.C === undefined ? terminal.cwd : resolve(terminal.cwd, globals.C)
+  return globals.C === undefined ? terminal.cwd : resolvePath(globals.C, terminal.cwd, terminal.environment['HOME'])
 }

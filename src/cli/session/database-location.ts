@@ -1,8 +1,8 @@
-import { resolve } from 'node:path'
 import { Problem } from '../../core/model/problem.ts'
 import { databaseSettingError, isPostgresUrl, passwordsIn } from '../../store/location.ts'
 import type { Terminal } from '../output/terminal.ts'
 import { readSetting } from './read-setting.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 /**
  * The database that an option or the environment names: an absolute path or a PostgreSQL URL.
@@ -18,7 +18,7 @@ export function databaseLocation(option: string | undefined, terminal: Terminal)
       'the database URL contains a password, which other users can read in the process list',
       'Put the URL in SLIPWAY_DATABASE or SLIPWAY_DATABASE_FILE, or the password in PGPASSWORD.',
     )
-  return isPostgresUrl(location) ? location : resolve(terminal.cwd, location)
+  return isPostgresUrl(location) ? location : resolvePath(location, terminal.cwd, terminal.environment['HOME'])
 }
 
 export function databaseProblem(

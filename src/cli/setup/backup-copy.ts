@@ -1,11 +1,10 @@
-import { statSync } from 'node:fs'
-import { homedir } from 'node:os'
-import { resolve } from 'node:path'
+import { existsSync, statSync } from 'node:fs'
 import { clusterFile } from '../../core/layout.ts'
 import type { BackupBucket, ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import type { Call } from '../call.ts'
 import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 const NOWHERE = 'none'
 const BUCKET = /^(https?:\/\/[\w.-]+(?::\d+)?)\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])\/?$/
@@ -17,10 +16,9 @@ export async function chooseBackupCopy(
   spec: ClusterSpec,
 ): Promise<{ readonly directory?: string; readonly bucket?: BackupBucket }> {
   if (options.backups === undefined && (spec.backup === undefined || spec.backup.etcd.s3 !== undefined)) return {}
-  const pathOf = (text: string): string => resolve(terminal.cwd, text.replace(/^~(?=\/|$)/, homedir()))
+  const pathOf = (text: string): string => resolvePath(text, terminal.cwd, terminal.environment['HOME'])
   const isNowhere = (text: string): boolean => ['', NOWHERE].includes(text.toLowerCase())
-  const isDirectory = (text: string): boolean =>
-    statSync(pathOf(text), { throwIfNoEntry: false })?.isDirectory() === true
+  const isDirectory = (text: string): boolean => existsSync(pathOf(text)) && statSync(pathOf(text)).isDirectory()
   const answer = await dialog.text({
     message: "Where should backups be copied? A mounted directory, a bucket's URL, or empty",
     flag: '--backups',

@@ -2,7 +2,9 @@ import * as clack from '@clack/prompts'
 import { Problem } from '../../core/model/problem.ts'
 import { visible } from '../../core/report/escape.ts'
 import type { Call } from '../call.ts'
+import { withoutSecrets } from '../output/failure.ts'
 import { readSetting, readSettingFile } from '../session/read-setting.ts'
+import { type SavedAnswers, savedAnswers } from './answers.ts'
 
 interface Question {
   readonly message: string
@@ -33,8 +35,17 @@ export interface Dialog {
   ): Promise<Value>
   /** @param question - `given` is a file, or `-` for standard input. */
   secret(question: Question & { readonly variable: string; readonly validate: Validate }): Promise<string>
-  /** Needs a terminal. The default is no. */
-  confirm(message: string): Promise<boolean>
+  /**
+   * Repeats `attempt` until its answers pass. After a problem it asks again only for the answers that may be wrong.
+   * The problem is thrown if none of them came from a prompt.
+   * @param suspects - Returns the flags of those questions.
+   */
+  untilAccepted<T>(attempt: () => Promise<T>, suspects: (problem: Problem) => readonly string[]): Promise<T>
+  /**
+   * Needs a terminal. The default is no.
+   * @param subject - What the user confirms. It is printed before the question.
+   */
+  confirm(message: string, subject?: string): Promise<boolean>
   done(text: string): void
   info(text: string): void
   warn(text: string): void
@@ -47,10 +58,29 @@ export interface Dialog {
 /** The width of the line and the symbols on the left. */
 const GUTTER_COLUMNS = 3
 
-export function openDialog({ terminal, globals, print, printError }: Call<unknown>, title = 'slipway setup'): Dialog {
+export function openDialog({ terminal, globals, print, printError }: Call<unknown>, title: string, saved: SavedAnswers = savedAnswers()): Dialog {
   const interactive = terminal.interactive && !globals.json
   // With --json, standard output is reserved for the result.
   const write = globals.json ? printError : print
+  /** The answers from prompts, by question. A repeated attempt takes them from here. */
+  const typed = new Map<string, { readonly flag: string; readonly answer: string }>()
+  /** The flag of every question that a prompt or `typed` has answered, in order. */
+  const asked: string[] = []
+  const ask = async ({ message, flag }: Question, validate: Validate, prompt: () => Promise<string>): Promise<string> => {
+    const kept = typed.get(message)?.answer
+    const answer = kept !== undefined && validate(kept) === undefined ? kept : await prompt()
+    typed.set(message, { flag, answer })
+    asked.push(flag)
+    return answer
+  }
+  // A repeated attempt does not print its instructions again.
+  const shown = new Set<string>()
+  const once =
+    (show: (text: string) => void) =>
+    (text: string): void => {
+      if (!shown.has(text)) show(text)
+      shown.add(text)
+    }
   const reporter =
     (log: (text: string) => void, sign: string) =>
     (text: string): void =>
@@ -62,20 +92,28 @@ export function openDialog({ terminal, globals, print, printError }: Call<unknow
       const answer = given ?? (interactive ? undefined : initial)
       if (answer !== undefined) return checked(flag, answer, validate)
       if (!interactive) throw missingAnswer(message, flag)
-      const prompt = { message, initialValue: initial ?? '', placeholder: example ?? '' }
-      return answered(await clack.text({ ...prompt, validate: (text = '') => validate(text.trim()) })).trim()
+      return ask({ message, flag }, validate, async () => {
+        const prompt = { message, initialValue: saved.get(message) ?? initial ?? '', placeholder: example ?? '' }
+        const text = answered(await clack.text({ ...prompt, validate: (text = '') => validate(text.trim()) })).trim()
+        saved.set(message, text === initial ? undefined : text)
+        return text
+      })
     },
     async select({ message, flag, given, choices, initial }) {
       type Value = keyof typeof choices
       const values = Object.keys(choices) as Value[]
       const answer = given ?? (values.length === 1 ? values[0] : interactive ? undefined : initial)
-      if (answer !== undefined)
-        return checked(flag, answer, () =>
-          Object.hasOwn(choices, answer) ? undefined : `must be one of: ${values.join(', ')}`,
-        ) as Value
+      const validate: Validate = (value) =>
+        Object.hasOwn(choices, value) ? undefined : `must be one of: ${values.join(', ')}`
+      if (answer !== undefined) return checked(flag, answer, validate) as Value
       if (!interactive) throw missingAnswer(message, flag)
       const options = values.map((value) => ({ value, label: visible(choices[value]) }))
-      return answered(await clack.select<string>({ message, options, initialValue: initial ?? '' })) as Value
+      return (await ask({ message, flag }, validate, async () => {
+        const initialValue = saved.get(message) ?? initial ?? ''
+        const value = answered(await clack.select<string>({ message, options, initialValue }))
+        saved.set(message, value)
+        return value
+      })) as Value
     },
     async secret({ message, flag, given, variable, validate }) {
       if (given === '-') return checked('standard input', (await terminal.input()).trim(), validate)
@@ -83,16 +121,36 @@ export function openDialog({ terminal, globals, print, printError }: Call<unknow
       const stored = readSetting(variable, terminal)?.trim()
       if (stored !== undefined) return checked(variable, stored, validate)
       if (!interactive) throw missingAnswer(message, `${flag} or set ${variable}`)
-      return answered(
-        await clack.password({ message, clearOnError: true, validate: (text = '') => validate(text.trim()) }),
-      ).trim()
+      return ask({ message, flag }, validate, async () =>
+        answered(
+          await clack.password({ message, clearOnError: true, validate: (text = '') => validate(text.trim()) }),
+        ).trim(),
+      )
     },
-    confirm: async (message) => answered(await clack.confirm({ message, initialValue: false })),
-    done: reporter(clack.log.success, '✔ '),
-    info: reporter(clack.log.info, ''),
-    warn: reporter(clack.log.warn, '! '),
+    async untilAccepted(attempt, suspects) {
+      for (;;) {
+        const start = asked.length
+        try {
+          return await attempt()
+        } catch (error) {
+          if (!(error instanceof Problem) || error.code === 'setup.cancelled') throw error
+          const wrong = suspects(error).filter((flag) => asked.includes(flag, start))
+          if (wrong.length === 0) throw error
+          for (const [message, { flag }] of typed) if (wrong.includes(flag)) typed.delete(message)
+          const { what, remedy } = withoutSecrets(error.toJSON())
+          reporter(clack.log.error, '')(remedy === undefined ? what : `${what}\n→ ${remedy}`)
+        }
+      }
+    },
+    async confirm(message, subject) {
+      if (subject !== undefined) reporter(clack.log.info, '')(subject)
+      return answered(await clack.confirm({ message, initialValue: false }))
+    },
+    done: once(reporter(clack.log.success, '✔ ')),
+    info: once(reporter(clack.log.info, '')),
+    warn: once(reporter(clack.log.warn, '! ')),
     close: reporter(clack.outro, ''),
-    verbatim: (text) => (globals.json ? terminal.err : terminal.out)(`\n${text.trimEnd()}\n\n`),
+    verbatim: once((text) => (globals.json ? terminal.err : terminal.out)(`\n${text.trimEnd()}\n\n`)),
   }
 }
 

@@ -35,7 +35,7 @@ export async function establishTrust(
   if (stored !== undefined && given !== undefined && stored.trim() !== given.trim())
     dialog.warn(`The CA in ${settings.file} is kept. Delete ${variable} there to replace it.`)
   let ca = stored ?? given
-  let failure = await probe(url, ca)
+  let failure = await failureOf(url, ca)
   if (settings.mode === 'workers' && (ca !== undefined || failure?.unknownIssuer === true))
     throw untrusted(
       'a Cloudflare Worker trusts only public CAs',
@@ -49,7 +49,7 @@ export async function establishTrust(
         validate: (text) => (text === '' ? 'must be the path of a PEM file' : undefined),
       }),
     )
-    failure = await probe(url, ca)
+    failure = await failureOf(url, ca)
   }
   if (failure === undefined) return ca
   if (failure.unknownIssuer)
@@ -70,15 +70,24 @@ export async function establishTrust(
   })
 }
 
+interface Failure {
+  readonly message: string
+  readonly unknownIssuer: boolean
+}
+
 /** Any HTTP response will do. */
-async function probe(
-  url: string,
-  ca: string | undefined,
-): Promise<{ readonly message: string; readonly unknownIssuer: boolean } | undefined> {
+async function failureOf(url: string, ca: string | undefined): Promise<Failure | undefined> {
+  const result = await probe(url, ca)
+  return 'status' in result ? undefined : result
+}
+
+/** Requests a URL without credentials. */
+export async function probe(url: string, ca: string | undefined): Promise<Failure | { readonly status: number }> {
   const send = ca === undefined ? fetch : fetchTrusting(ca)
   try {
-    await send(url, { method: 'HEAD', redirect: 'manual', signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) })
-    return undefined
+    const { status, body } = await send(url, { redirect: 'manual', signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) })
+    await body?.cancel()
+    return { status }
   } catch (error) {
     const { code = '', message } = ((error as Error).cause ?? error) as NodeJS.ErrnoException
     return { message: message || code, unknownIssuer: UNKNOWN_ISSUER.test(code) }

@@ -1,10 +1,10 @@
-import { resolve } from 'node:path'
 import { Problem } from '../../core/model/problem.ts'
 import { knownHosts } from '../../forge/local/known-hosts.ts'
 import { scanHostKeys } from '../../forge/local/scan-host-keys.ts'
 import type { Call } from '../call.ts'
 import { cancelled, type Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 /**
  * The known_hosts lines of a Git server: from `--known-hosts`, or those of the server that the user confirms.
@@ -20,12 +20,12 @@ export async function confirmHostKeys(
   const address = port === 22 ? host : `${host}:${port}`
   const expected = options.sshFingerprint
   if (expected === undefined && globals.knownHosts !== undefined)
-    return knownHosts(address, resolve(terminal.cwd, globals.knownHosts))
+    return knownHosts(address, resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME']))
   const keys = await scanHostKeys(host, port)
   const listed = keys.map(({ fingerprint, type }) => `${fingerprint} (${type})`)
   if (expected === undefined && dialog.interactive) {
-    dialog.info(`The SSH server ${address} presents:\n${listed.join('\n')}\n${hint}`)
-    if (await dialog.confirm('Do the fingerprints match?')) return keys.map(({ line }) => line)
+    const subject = `The SSH server ${address} presents:\n${listed.join('\n')}\n${hint}`
+    if (await dialog.confirm('Do the fingerprints match?', subject)) return keys.map(({ line }) => line)
     throw cancelled('the SSH host key was not confirmed')
   }
   // One fingerprint says nothing about the server's other keys. It may come with the rest of ssh-keygen's line.

@@ -2,7 +2,7 @@ import { renameSync } from 'node:fs'
 import { type Keystore, type ProxmoxConnection, proxmoxSetup } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { Call } from '../call.ts'
-import { cancelled, type Dialog } from './dialog.ts'
+import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
 
 const TOKEN_FILE = 'proxmox-token'
@@ -10,7 +10,19 @@ const TOKEN_VARIABLE = 'SLIPWAY_PROXMOX_TOKEN'
 const SCRIPT_FILE = 'prepare-proxmox.sh'
 
 /** Asks for a node's address, establishes trust in its certificate, and stores an API token that works. */
-export async function connectProxmox(
+export function connectProxmox(
+  call: Call<SetupOptions>,
+  dialog: Dialog,
+  keys: Keystore,
+  name: string,
+): Promise<ProxmoxConnection> {
+  return dialog.untilAccepted(
+    () => askAndConnect(call, dialog, keys, name),
+    ({ code }) => (code === 'proxmox.credentials' || code.startsWith('cli.') ? [] : ['--proxmox-url']),
+  )
+}
+
+async function askAndConnect(
   call: Call<SetupOptions>,
   dialog: Dialog,
   keys: Keystore,
@@ -35,8 +47,21 @@ export async function connectProxmox(
   const tls = await chooseTrust(certificate, url, options.fingerprint, dialog)
   const connection: ProxmoxConnection = { kind: 'proxmox', url, tokenFile: keys.path(TOKEN_FILE), tls }
   if (isStored && isGiven) dialog.warn(`The token in ${connection.tokenFile} is kept. Delete that file to replace it.`)
-  if (isStored) return connection
+  if (!isStored)
+    await dialog.untilAccepted(
+      () => storeToken(options, dialog, keys, name, connection),
+      ({ code }) => (code === 'proxmox.credentials' ? ['--proxmox-token-file'] : []),
+    )
+  return connection
+}
 
+async function storeToken(
+  options: SetupOptions,
+  dialog: Dialog,
+  keys: Keystore,
+  name: string,
+  connection: ProxmoxConnection,
+): Promise<void> {
   const token = await dialog.secret({
     message: 'Paste the token that the script printed',
     flag: '--proxmox-token-file',
@@ -49,25 +74,24 @@ export async function connectProxmox(
   })
   // A token is kept only once it works, so that the next run asks again after a typo.
   const untested = `${TOKEN_FILE}.untested`
-  keys.write(untested, `${token.replace('Token: ', '')}\n`)
+  keys.write(untested, `${token.replace(/^(?:Token: |PVEAPIToken=)/, '')}\n`)
   try {
     await using survey = proxmoxSetup.openSurvey(name, { ...connection, tokenFile: keys.path(untested) }, options.proxy)
     await survey.version()
     renameSync(keys.path(untested), connection.tokenFile)
   } catch (error) {
     if (!(error instanceof Problem) || error.code !== 'proxmox.credentials') throw error
-    throw new Problem({ ...error.toJSON(), remedy: 'Run this again with the whole token that the script printed.' })
+    throw new Problem({ ...error.toJSON(), remedy: 'Use the whole token that the script printed.' })
   } finally {
     keys.remove(untested)
   }
-  return connection
 }
 
 /** A bare host gets Proxmox's port. A URL keeps its own, which may be that of a reverse proxy. */
 function nodeUrl(text: string): string | undefined {
   const url = URL.parse(text.includes('://') ? text : `https://${text}${/:\d+(?:\/|$)/.test(text) ? '' : ':8006'}`)
   return url?.protocol === 'https:' && url.username === '' && url.password === ''
-    ? `${url.origin}${url.pathname.replace(/\/+$/, '')}`
+    ? `${url.origin}${url.pathname.replace(/(?:\/api2\/json)?\/*$/, '')}`
     : undefined
 }
 
@@ -99,9 +123,15 @@ async function chooseTrust(
   const digits = (text: string): string => text.replace(/^.*=/, '').replaceAll(/[\s:]/g, '').toUpperCase()
   if (expected !== undefined && digits(expected) === digits(fingerprint)) return pinned
   if (expected === undefined && dialog.interactive) {
-    dialog.info(`The certificate of ${url} has this SHA-256 fingerprint:\n${fingerprint}`)
-    if (await dialog.confirm('Does it match the one from the script, or under System → Certificates?')) return pinned
-    throw cancelled('the certificate was not confirmed, so no token was sent')
+    const subject = `The certificate of ${url} has this SHA-256 fingerprint:\n${fingerprint}`
+    if (await dialog.confirm('Does it match the one from the script, or under System → Certificates?', subject))
+      return pinned
+    throw new Problem({
+      code: 'tls.untrusted',
+      what: 'the certificate was not confirmed, so no token was sent',
+      remedy: 'Check the address and the port.',
+      retry: 'never',
+    })
   }
   throw new Problem({
     code: 'tls.untrusted',

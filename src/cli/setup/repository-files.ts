@@ -30,13 +30,10 @@ export async function writeRepositoryFiles(
   const source = await chooseSource(context, existing)
   if (source === 'cluster') return importIntoSetup(context, written, existing?.spec)
   if (source !== undefined) {
-    const machines = await chooseMachines(
-      context,
-      source,
-      connections,
-      others.flatMap(({ spec }) => spec ?? []),
-    )
-    written.push(...(await runInit(context, name, machines)))
+    const specs = others.flatMap(({ spec }) => spec ?? [])
+    const writeCluster = async (): Promise<readonly string[]> =>
+      runInit(context, name, await chooseMachines(context, source, connections, specs))
+    written.push(...(await dialog.untilAccepted(writeCluster, machineSuspects)))
   }
   const spec = await readCluster(workspace, name)
   if (runner === undefined) written.push(await writeRunnerFile(context, spec, connections))
@@ -86,6 +83,14 @@ const SOURCES = {
   cluster: 'A cluster I already have, by its kubeconfig',
 } as const
 type Source = keyof typeof SOURCES
+
+/** The questions about machines to ask again after a problem. */
+function machineSuspects({ code, what }: Problem): readonly string[] {
+  if (code === 'proxmox.refused') return ['--node']
+  if (code === 'cli.spec') return ['--host', '--first-address', '--gateway']
+  // Other invalid options, such as --engine, come from the command line.
+  return code === 'cli.host-key' || /host|address|port/.test(what) ? ['--host'] : []
+}
 
 /** Returns `undefined` if the cluster file exists and there is nothing to ask. */
 async function chooseSource(
@@ -144,7 +149,7 @@ async function chooseMachines(
     })
   const { name, connection } = known ?? {
     name: STARTER.connection,
-    connection: await connectProxmox(call, dialog, keys, STARTER.connection),
+    connection: connections[STARTER.connection] ?? await connectProxmox(call, dialog, keys, STARTER.connection),
   }
   connections[name] = connection
   return proposeProxmoxCluster(options, dialog, { name, connection, proxy: runner?.proxy ?? options.proxy }, others)
@@ -180,7 +185,7 @@ async function runInit(
   throw new Problem({
     code: 'cli.spec',
     what: `these answers do not give a valid cluster:\n${output.trimEnd()}`,
-    remedy: 'Run this again with other answers.',
+    remedy: 'Give other answers.',
     retry: 'never',
   })
 }

@@ -1,7 +1,9 @@
 import { relative, resolve } from 'node:path'
+import { gitLine } from '../../forge/local/git.ts'
 import { type Call, shellQuote } from '../call.ts'
 import { doctor } from '../commands/doctor.ts'
 import { openWorkspace } from '../workspace/clusters.ts'
+import { savedAnswers } from './answers.ts'
 import { type AppSettings, storedMode } from './app-settings.ts'
 import { openDialog } from './dialog.ts'
 import { MODES, type SetupOptions } from './options.ts'
@@ -13,7 +15,8 @@ export async function runSetup(call: Call<SetupOptions>): Promise<number> {
   const { options, globals, terminal, print, json } = call
   const site = await openSite(call)
   const { origin, keys } = site
-  const dialog = openDialog(call)
+  const answers = savedAnswers(keys)
+  const dialog = openDialog(call, 'slipway setup', answers)
   dialog.done(`Repository ${origin.host}/${origin.path}, from origin`)
   const mode = await dialog.select({
     message: 'Where should the app run?',
@@ -27,6 +30,7 @@ export async function runSetup(call: Call<SetupOptions>): Promise<number> {
   const publicUrl = settings.get('SLIPWAY_PUBLIC_URL')
   const repository = (workspace.copy.origin ?? origin).path
   const { spec, written } = await writeRepositoryFiles({ ...site, call, dialog, workspace, repository, publicUrl })
+  answers.clear()
 
   dialog.close(`Running ${call.invocation} doctor`)
   let checked = {}
@@ -37,6 +41,8 @@ export async function runSetup(call: Call<SetupOptions>): Promise<number> {
     args: [spec.name],
     json: (result) => void (checked = result),
   })
+  if ((await gitLine(site.root, 'for-each-ref', '--count=1', 'refs/remotes/origin')) === undefined)
+    (globals.json ? call.printError : print)(emptyRepositoryWarning(workspace.copy.branch))
   print(
     status === 0
       ? nextSteps(call, settings, repository)
@@ -44,6 +50,15 @@ export async function runSetup(call: Call<SetupOptions>): Promise<number> {
   )
   json({ mode, cluster: spec.name, settings: settings.file, files: written, ...checked })
   return status
+}
+
+/** A cluster file that reaches the default branch without a pull request is not built. */
+function emptyRepositoryWarning(branch: string): string {
+  return `
+! As of the last fetch, origin has no branch to open a pull request against.
+  → If the repository is empty, push a first commit without the new files:
+      git commit --allow-empty --only -m 'Initial commit' && git push -u origin ${shellQuote(`HEAD:${branch}`)}
+`
 }
 
 function nextSteps({ invocation, terminal }: Call<unknown>, settings: AppSettings, repository: string): string {

@@ -13,6 +13,7 @@ import { type AppSettings, createAppSecrets, openAppSettings } from './app-setti
 import type { Dialog } from './dialog.ts'
 import { connectForge } from './forges/index.ts'
 import type { Mode, SetupOptions } from './options.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 /** A clone on the machine that runs the runner, which may not be set up yet. */
 export interface Site {
@@ -39,7 +40,7 @@ export async function openSite({ options, globals, terminal }: Call<SetupOptions
   const { root, origin } = copy
   if (origin === undefined) throw noOrigin(root, copy)
   const runnerFile =
-    globals.config === undefined ? writablePath(root, 'runner.yaml') : resolve(terminal.cwd, globals.config)
+    globals.config === undefined ? writablePath(root, 'runner.yaml') : resolvePath(globals.config, terminal.cwd, terminal.environment['HOME'])
   const runner =
     globals.config === undefined || existsSync(runnerFile) ? await findRunnerConfig(root, globals, terminal) : undefined
   const keys = fileKeystore(runner?.state ?? writablePath(resolve(runnerFile, '..'), '.slipway'))

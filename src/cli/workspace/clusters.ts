@@ -1,5 +1,5 @@
 import { lstatSync, statSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { type Facts, machinesIn } from '../../core/model/facts.ts'
 import {
   clusterFile,
@@ -24,6 +24,7 @@ import {
 } from '../../forge/local/working-copy.ts'
 import type { Globals } from '../call.ts'
 import type { Terminal } from '../output/terminal.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 /** The repository that a command works on: its working tree or one commit. */
 export interface Workspace {
@@ -46,7 +47,7 @@ export const NO_ORIGIN: Repository = { sshUrl: 'ssh://git@origin.invalid/not/yet
 
 /** @param at - A commit, branch or tag to read instead of the working tree. */
 export async function openWorkspace(globals: Globals, terminal: Terminal, at?: string): Promise<Workspace> {
-  const knownHosts = globals.knownHosts === undefined ? undefined : resolve(terminal.cwd, globals.knownHosts)
+  const knownHosts = globals.knownHosts === undefined ? undefined : resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME'])
   const copy = await openWorkingCopy(resolveWorkingDirectory(globals, terminal), knownHosts)
   if (at === undefined)
     return {
@@ -86,7 +87,7 @@ export async function workspaceAt(copy: WorkingCopy, at: string): Promise<Worksp
 /** The command's working directory. @throws Problem `cli.no-folder` */
 export function resolveWorkingDirectory(globals: Globals, terminal: Terminal): string {
   if (globals.C === undefined) return terminal.cwd
-  const directory = resolve(terminal.cwd, globals.C)
+  const directory = resolvePath(globals.C, terminal.cwd, terminal.environment['HOME'])
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() === true) return directory
   throw new Problem({
     code: 'cli.no-folder',

@@ -1,5 +1,4 @@
 import { readFileSync, statSync } from 'node:fs'
-import { resolve } from 'node:path'
 import type { RunnerConfig } from '../../../runner/index.ts'
 import type { Facts } from '../../core/model/facts.ts'
 import { noFacts } from '../../core/model/facts.ts'
@@ -7,6 +6,7 @@ import { Problem } from '../../core/model/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { FactsJson } from '../../core/model/wire.ts'
 import type { Terminal } from '../output/terminal.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 /** Where the facts for a plan come from: the live network, nowhere, or a saved document. */
 export type FactsSource =
@@ -24,7 +24,7 @@ export function factsSource(
   terminal: Terminal,
 ): FactsSource {
   if (requested === 'none') return { from: 'none' }
-  if (requested !== undefined && requested !== 'live') return { from: 'file', file: resolve(terminal.cwd, requested) }
+  if (requested !== undefined && requested !== 'live') return { from: 'file', file: resolvePath(requested, terminal.cwd, terminal.environment['HOME']) }
   if (config !== undefined) return { from: 'live', config }
   if (requested === undefined)
     return {

@@ -59,7 +59,7 @@ export function unknownHostKeys({ gitops: { engine, repository } }: ClusterSpec)
     code: 'git.known-hosts',
     what: `the SSH host keys of ${new URL(repository.sshUrl).host} are unknown, so the cluster could not verify the server`,
     remedy:
-      'Get them from a trusted source and pass them with --known-hosts FILE. `slipway setup` stores those of GitLab and Gitea.',
+      'Get them from a trusted source and pass them with --known-hosts FILE. `slipway setup` and `slipway apply` store them in the clone.',
     retry: 'never',
   })
 }

@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import type { RunnerConfig } from '../../../runner/index.ts'
 import { isNearMiss, misnamedFile, pickFile } from '../../core/layout.ts'
 import { Problem } from '../../core/model/problem.ts'
@@ -7,6 +7,7 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { gitLine } from '../../forge/local/git.ts'
 import type { Globals } from '../call.ts'
 import type { Terminal } from '../output/terminal.ts'
+import { resolvePath } from '../resolve-path.ts'
 
 /** The default location of the runner configuration in a repository. */
 const RUNNER_FILE = 'runner.yaml'
@@ -20,7 +21,7 @@ export async function findRunnerConfig(
   globals: Globals,
   terminal: Terminal,
 ): Promise<RunnerConfig | undefined> {
-  if (globals.config !== undefined) return loadConfig(resolve(terminal.cwd, globals.config))
+  if (globals.config !== undefined) return loadConfig(resolvePath(globals.config, terminal.cwd, terminal.environment['HOME']))
   const names = readdirSync(root)
   const { file, problem } = pickFile(RUNNER_FILE, new Map(names.map((name) => [name, ''])))
   if (problem !== undefined) throw new Problem(problem)

@@ -30,10 +30,10 @@ export function knownHosts(host: string, file: string | undefined, trusted = PUB
   if (file === undefined) return trusted ?? []
   const [name = '', port] = host.split(':')
   const pattern = port === undefined ? name : `[${name}]:${port}`
-  if (!existsSync(file) || statSync(file).size > MAX_BYTES)
+  if (!existsSync(file) || statSync(file).isDirectory() || statSync(file).size > MAX_BYTES)
     throw new Problem({
       code: 'git.known-hosts',
-      what: `cannot read host keys from ${file}: it does not exist or is larger than 1 MiB`,
+      what: `cannot read host keys from ${file}: it is not a file, or is larger than 1 MiB`,
       retry: 'never',
     })
   const lines = readFileSync(file, 'utf8')

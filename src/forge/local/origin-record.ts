@@ -17,7 +17,7 @@ export interface OriginRecord {
 }
 
 /** The records of a clone, by the SSH URL that {@link remoteAddress} infers from the remote. */
-export async function readOriginRecords(directory: string): Promise<(sshUrl: string) => OriginRecord | undefined> {
+export async function readOriginRecords(directory: string): Promise<(sshUrl: string) => Partial<OriginRecord>> {
   const lines =
     (await gitLine(directory, 'config', '--local', '--get-regexp', String.raw`^slipway\.`))?.split('\n') ?? []
   return (remote) => {
@@ -32,28 +32,31 @@ export async function readOriginRecords(directory: string): Promise<(sshUrl: str
       values('weburl'),
       values('hostkey'),
     ]
-    return (
-      forge && {
-        forge,
-        ...(sshUrl && { sshUrl }),
-        ...(webUrl && { webUrl }),
-        ...(knownHosts.length > 0 && { knownHosts }),
-      }
-    )
+    return {
+      ...(forge && { forge, ...(sshUrl && { sshUrl }), ...(webUrl && { webUrl }) }),
+      ...(knownHosts.length > 0 && { knownHosts }),
+    }
   }
+}
+
+/** Stores the host keys of the clone's `origin`, and keeps the rest of its record. @throws Problem `git.failed` */
+export async function rememberHostKeys(root: string, knownHosts: readonly string[]): Promise<void> {
+  const origin = remoteAddress((await gitLine(root, 'remote', 'get-url', 'origin')) ?? '')
+  const record = origin && (await readOriginRecords(root))(origin.sshUrl)
+  if (record?.knownHosts?.join() !== knownHosts.join()) await writeOriginRecord(root, { ...record, knownHosts })
 }
 
 /** Replaces the record of the clone's `origin`. @throws Problem `git.failed` */
 export async function writeOriginRecord(
   root: string,
-  { forge, sshUrl, webUrl, knownHosts = [] }: OriginRecord,
+  { forge, sshUrl, webUrl, knownHosts = [] }: Partial<OriginRecord>,
 ): Promise<void> {
   const origin = remoteAddress((await gitLine(root, 'remote', 'get-url', 'origin')) ?? '')
   if (origin === undefined) return
   const name = section(origin.sshUrl)
   // Fails if there is no such section yet.
   await git(root, 'config', '--local', '--remove-section', name)
-  // The forge comes last, because a record without it counts as absent.
+  // The forge comes last, because the addresses count only with it.
   const entries = [
     ['sshUrl', sshUrl],
     ['webUrl', webUrl],

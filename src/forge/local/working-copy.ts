@@ -65,17 +65,17 @@ export async function openWorkingCopy(directory: string, knownHostsFile?: string
   const inferred = remoteAddress(url)
   if (inferred === undefined) return { ...found, ...branch, unsupportedOrigin: withoutCredentials(url) }
   const record = recordOf(inferred.sshUrl)
-  const origin = record === undefined ? inferred : withRecord(inferred, record)
-  const keys = knownHosts(origin.host, knownHostsFile, record?.knownHosts)
+  const origin = withRecord(inferred, record)
+  const keys = knownHosts(origin.host, knownHostsFile, record.knownHosts)
   return { ...found, ...branch, origin, repository: { sshUrl: origin.sshUrl, branch: branch.branch, knownHosts: keys } }
 }
 
 function withRecord(
   inferred: RemoteAddress,
-  { forge, sshUrl = inferred.sshUrl, webUrl = inferred.webUrl }: OriginRecord,
+  { forge, sshUrl = inferred.sshUrl, webUrl = inferred.webUrl }: Partial<OriginRecord>,
 ): RemoteAddress {
   const reported = remoteAddress(sshUrl)
-  return reported === undefined ? inferred : { ...reported, forge, sshUrl, webUrl }
+  return forge === undefined || reported === undefined ? inferred : { ...reported, forge, sshUrl, webUrl }
 }
 
 async function defaultBranch(directory: string): Promise<Pick<WorkingCopy, 'branch' | 'branchGuessed'>> {

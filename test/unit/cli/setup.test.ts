@@ -10,10 +10,12 @@ import { simGitlab } from '../../../sim/gitlab/server.ts'
 import { simWorld, type SimWorld } from '../../../sim/lan-world/world.ts'
 import { GUIDE_TOKEN } from '../../../sim/proxmox/guide-token.ts'
 import type { Exchange } from '../../../sim/proxmox/proxmox.ts'
+import { serverUrl } from '../../../src/cli/setup/forges/server-url.ts'
 import { readConfig } from '../../../src/entry/config.ts'
 import { createGithubApp, formOf, submit } from '../../support/github-browser.ts'
 import { runOnProxmoxNode } from '../../support/proxmox-shell.ts'
 import { gitRepository, kustomization, readOnlyKube } from '../../support/read-only-kube.ts'
+import { retype, typedAnswers } from '../../support/typed-answers.ts'
 import { type ConsoleOptions, slipway, temporaryRepository } from './console.ts'
 
 const PROXMOX_TOKEN = `${GUIDE_TOKEN.id}=${GUIDE_TOKEN.secret}`
@@ -134,6 +136,112 @@ test('setup resumes after each missing or wrong answer, and then changes nothing
   const second = await place.setup(['edge', '--first-address', '10.4.0.21/24'])
   expect(second.out).toContain('Add edge to its `clusters`')
   expect(place.read('clusters/edge/cluster.yaml')).toContain('id: 404')
+})
+
+test('setup asks again for each wrong answer, and for no other', async () => {
+  await using forge = await simGitlab()
+  await using other = await simGithub()
+  using place = await site(forge)
+  const { token } = (await forge.credentials()) as { readonly token: string }
+  const url = new URL(forge.apiUrl).origin
+  const typed = typedAnswers([
+    ['Where should the app run?', '\r'],
+    ['web address', retype(new URL(other.apiUrl).origin)],
+    ['web address', retype(`${url}/house/homelab/-/merge_requests?state=all`)],
+    ['Who adds deploy keys', '\r'],
+    ['SSH host keys', retype('~')],
+    ['SSH host keys', retype('~/known_hosts')],
+    ['GitLab token', 'glpat-wrong\r'],
+    ['GitLab token', `${token}\r`],
+    ['work alone', '\r'],
+    ['machines come from', '\r'],
+    ['address of a Proxmox node', retype(url.replace('http:', 'https:'))],
+    ['address of a Proxmox node', retype(`${world.proxmox.url}/#v1:0:18`)],
+    ['Does it match', 'n'],
+    ['address of a Proxmox node', '\r'],
+    ['Does it match', 'y'],
+    ['Paste the token', `${PROXMOX_TOKEN.replace(/.$/, '0')}\r`],
+    ['Paste the token', `${PROXMOX_TOKEN}\r`],
+    ['Which node', '\r'],
+    ['first address', retype('10.4.0.254/24')],
+    ['gateway', '\r'],
+    ['first address', retype('10.4.0.11/24')],
+    ['gateway', '\r'],
+    ['backups', '\r'],
+  ])
+  const options = { answers: [], environment: { HOME: place.path('.git') } }
+  const { status, out, err } = await slipway(place.folder, ['setup', '--forge', 'gitlab'], options)
+  expect([typed.unasked, err, status], typed.screen()).toEqual([[], '', 0])
+  expect(typed.screen()).toContain('does not respond like GitLab')
+  expect(out.split('Token:')).toHaveLength(place.read('.slipway/prepare-proxmox.sh').split('Token:').length)
+  expect(typed.screen() + out).not.toContain(token)
+  expect(existsSync(place.path('.slipway/setup-answers.json'))).toBe(false)
+})
+
+test('an interrupted setup offers the earlier answers, and has saved no token', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  const { token } = (await forge.credentials()) as { readonly token: string }
+  const typed = typedAnswers([
+    ['web address', retype(new URL(forge.apiUrl).origin)],
+    ['Who adds deploy keys', '\u001B[B\r'],
+    ['GitLab token', 'glpat-wrong\r'],
+    ['GitLab token', '\u0003'],
+    ['web address', '\r'],
+    ['Who adds deploy keys', '\r'],
+    ['GitLab token', `${token}\r`],
+  ])
+  const argv = ['setup', '--mode', 'up', '--forge', 'gitlab', '--known-hosts', '.git/known_hosts']
+  for (const _ of [1, 2]) expect((await slipway(place.folder, argv, { answers: [] })).err).toContain('setup.cancelled')
+  expect(typed.unasked).toEqual([])
+  expect(place.read('.slipway/up.env')).toContain('SLIPWAY_DEPLOY_KEYS=manual')
+  expect(place.read('.slipway/setup-answers.json')).not.toContain('glpat')
+})
+
+test('setup asks again for the address of GitHub Enterprise Server, and for hosts', async () => {
+  await using forge = await simGithub()
+  await using other = await simGitlab()
+  using place = await site(forge)
+  const credentials = (await forge.credentials()) as { readonly appId: string; readonly privateKey: string }
+  const environment = { SLIPWAY_GITHUB_PRIVATE_KEY: credentials.privateKey }
+  const typed = typedAnswers([
+    ['web address', retype(new URL(other.apiUrl).origin)],
+    ['web address', retype(new URL(forge.apiUrl).origin)],
+    ['machines come from', '\u001B[B\r'],
+    ['Which hosts', retype('ada@10.4.0.20:ssh')],
+    ['Which hosts', retype('ada@10.4.0.20')],
+    ['Which hosts', '\u0003'],
+  ])
+  const flags = `--mode up --forge github --deploy-keys automatic --maintainers one --known-hosts .git/known_hosts`
+  const argv = ['setup', ...flags.split(' '), '--github-app-id', credentials.appId]
+  await slipway(place.folder, argv, { answers: [], environment })
+  expect(typed.unasked, typed.screen()).toEqual([])
+  expect(place.git('config', '--get-regexp', 'hostkey')).toContain('ssh-ed25519')
+})
+
+test.each([
+  ['Git.lan', 'https://git.lan'],
+  ['git@git.lan:house/homelab.git', 'https://git.lan'],
+  ['ssh://git@git.lan:2222/house/homelab.git', 'https://git.lan'],
+  ['https://git.lan:3000/House/homelab.git/', 'https://git.lan:3000'],
+  ['https://git.lan/gitea/house/homelab/src/branch/main#readme', 'https://git.lan/gitea'],
+  ['https://git.lan/users/sign_in', 'https://git.lan'],
+  ['https://git.lan/user/login?redirect_to=%2f', 'https://git.lan'],
+  ['https://login/api/v4/', 'https://login'],
+])('the server of %s is %s', (text, server) => {
+  expect(serverUrl(text, 'house/homelab')).toBe(server)
+})
+
+test('setup says how to start an empty repository, without committing the new files', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  const { out } = await place.setup(proxmox())
+  const [, options = ''] = /git commit (.*) -m/.exec(out) ?? []
+  place.git('add', '--all')
+  place.git('commit', ...options.split(' '), '-m', 'Initial commit')
+  expect(place.git('ls-tree', 'HEAD')).toBe('')
+  place.git('update-ref', 'refs/remotes/origin/main', 'HEAD')
+  expect((await place.setup([])).out).not.toContain('git commit')
 })
 
 test('setup and node add choose nodes with room, free ids and addresses, all of which runner.yaml allows', async () => {

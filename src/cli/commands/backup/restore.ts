@@ -1,4 +1,4 @@
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { builtSpec } from '../../../core/spec/built-spec.ts'
 import { restoreBackup, type RestoreProposal } from '../../../../runner/index.ts'
 import { encryptedSecretFile } from '../../../core/encrypted-secret.ts'
@@ -15,6 +15,7 @@ import { SopsConfigs } from '../../secrets/sops-config.ts'
 import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import { readIdentityFile } from './identity-file.ts'
+import { resolvePath } from '../../resolve-path.ts'
 
 interface RestoreOptions {
   readonly from?: string
@@ -58,7 +59,7 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
       {
         config,
         spec,
-        file: resolve(terminal.cwd, options.from),
+        file: resolvePath(options.from, terminal.cwd, terminal.environment['HOME']),
         identities,
         over: options.over,
         // Reading `interrupted` takes over Ctrl-C, so defer it until the run needs it.

@@ -1,4 +1,3 @@
-import { resolve } from 'node:path'
 import { builtSpec } from '../../../core/spec/built-spec.ts'
 import { valueAt } from '../../../core/json.ts'
 import { Problem } from '../../../core/model/problem.ts'
@@ -15,6 +14,7 @@ import { size } from '../../../core/spec/notation.ts'
 import { mebibytes } from '../../../core/spec/quantity.ts'
 import { findRunnerConfig } from '../../workspace/runner-file.ts'
 import { expandName } from '../../../core/spec/expansion.ts'
+import { resolvePath } from '../../resolve-path.ts'
 
 type Text = 'role' | 'host' | 'hostKey' | 'id' | 'address' | 'node' | 'cores' | 'memory' | 'disk' | 'gpus'
 type AddOptions = EditOptions &
@@ -68,7 +68,7 @@ function hostFields({ options, globals, terminal }: Call<AddOptions>, target: st
   if (vmOption !== undefined)
     throw badOption(`--${vmOption} is for a VM, but --host adds an existing host`, `Remove --${vmOption}.`)
   const [, user, host = target, port] = /^(?:([^@]+)@)?([^:]+)(?::(\d+))?$/.exec(target) ?? []
-  const file = globals.knownHosts === undefined ? undefined : resolve(terminal.cwd, globals.knownHosts)
+  const file = globals.knownHosts === undefined ? undefined : resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME'])
   return { host, user, port: numeric(port), hostKey: options.hostKey ?? knownHostKey(host, file, Number(port ?? 22)) }
 }
 

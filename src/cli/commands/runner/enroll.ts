@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { resolve } from 'node:path'
 import { enroll, fileKeystore, siteKey } from '../../../../runner/index.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import { findConfigRoot } from '../../workspace/clusters.ts'
 import type { CommandSpec } from '../../command.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import type { Terminal } from '../../output/terminal.ts'
+import { resolvePath } from '../../resolve-path.ts'
 
 /** Holds the token where a file or a pipe is impractical. */
 const TOKEN_VARIABLE = 'SLIPWAY_ENROLL_TOKEN'
@@ -92,7 +92,7 @@ async function tokenText(file: string | undefined, terminal: Terminal): Promise<
     return given !== undefined && given !== '' ? given : terminal.input()
   }
   try {
-    return readFileSync(resolve(terminal.cwd, file), 'utf8')
+    return readFileSync(resolvePath(file, terminal.cwd, terminal.environment['HOME']), 'utf8')
   } catch (cause) {
     throw new Problem({ code: 'cli.token', what: `cannot read the token from ${file}`, retry: 'never' }, { cause })
   }

@@ -19,6 +19,10 @@ export interface ForgeTarget {
 export interface ForgeSetup {
   /** The answer to the question of what runs on a self-hosted server. */
   readonly choice: string
+  /** A path of its API that answers 401 or 403 without credentials, and that the other forges do not have. */
+  readonly protectedPath: string
+  /** Whether `connect` asks for a private CA. */
+  readonly asksForCa: boolean
   /** The web address that an earlier run stored. */
   storedUrl(settings: AppSettings): string | undefined
   /** Stores the app's credentials once they work. Returns what other commands cannot infer from `origin`. */

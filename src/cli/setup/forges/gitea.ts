@@ -20,6 +20,8 @@ const FINGERPRINT_HINT =
 
 export const gitea: ForgeSetup = {
   choice: 'Gitea or Forgejo',
+  protectedPath: '/api/v1/user',
+  asksForCa: true,
   storedUrl: (settings) => settings.get('SLIPWAY_GITEA_URL'),
   async connect(call, dialog, settings, { origin, url, publicUrl, deployKeys }) {
     const repository = ownerAndName(origin)

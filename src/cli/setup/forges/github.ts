@@ -4,6 +4,7 @@ import { isRsaKey } from '../../../entry/settings/pem.ts'
 import { checkGithubApp } from '../../../forge/github/app-check.ts'
 import { appManifest, convertManifest, isInstalledOn, ownerKind, readApp } from '../../../forge/github/app-manifest.ts'
 import type { GithubConfig } from '../../../forge/github/client.ts'
+import { githubForge } from '../../../forge/github/index.ts'
 import type { Call } from '../../call.ts'
 import { readSetting, readSettingFile } from '../../session/read-setting.ts'
 import type { AppSettings } from '../app-settings.ts'
@@ -18,13 +19,19 @@ const INSTALLATION_POLL_MS = 2_000
 
 export const github: ForgeSetup = {
   choice: 'GitHub Enterprise Server',
+  protectedPath: '/api/v3/app',
+  asksForCa: false,
   storedUrl(settings) {
     const apiUrl = settings.get('SLIPWAY_GITHUB_API_URL')
     return apiUrl === 'https://api.github.com' ? 'https://github.com' : apiUrl?.replace(/\/api\/v3$/, '')
   },
   async connect(call, dialog, settings, target) {
-    await connectGithub(call, dialog, settings, target)
-    return {}
+    const config = await connectGithub(call, dialog, settings, target)
+    if (config === undefined || target.url === 'https://github.com') return {}
+    // The app reads an Enterprise Server's SSH host keys from its API. Commands in this clone need the same ones.
+    const repositories = await githubForge(config).repositories()
+    const own = repositories.find(({ fullName }) => fullName.toLowerCase() === target.origin.path.toLowerCase())
+    return own === undefined ? {} : { knownHosts: own.git.knownHosts }
   },
 }
 
@@ -34,7 +41,7 @@ async function connectGithub(
   dialog: Dialog,
   settings: AppSettings,
   target: ForgeTarget,
-): Promise<void> {
+): Promise<GithubConfig | undefined> {
   const apiUrl =
     settings.get('SLIPWAY_GITHUB_API_URL') ??
     (target.url === 'https://github.com' ? 'https://api.github.com' : `${target.url}/api/v3`)
@@ -58,7 +65,7 @@ async function connectGithub(
   }
   if (!isRsaKey(config.privateKey)) {
     dialog.warn(`The installation is not checked, because the App's key is not in ${settings.file}.`)
-    return
+    return undefined
   }
   const { slug, url } = await readApp(config)
   await awaitInstallation(dialog, config, target.origin.path, installationPage(url))
@@ -73,9 +80,10 @@ async function connectGithub(
     })
   dialog.done(`GitHub App ${slug} is installed on ${target.origin.path}`)
   // For `slipway up`, doctor reports these at the end of the setup.
-  if (target.publicUrl === undefined) return
+  if (target.publicUrl === undefined) return config
   for (const { state, what, remedy } of findings)
     if (state === 'warning') dialog.warn(`GitHub App ${slug}: ${what}. ${remedy ?? ''}`)
+  return config
 }
 
 async function createApp(

@@ -14,6 +14,8 @@ import type { SetupOptions } from '../options.ts'
 
 export const gitlab: ForgeSetup = {
   choice: 'GitLab',
+  protectedPath: '/api/v4/user',
+  asksForCa: false,
   storedUrl: (settings) => settings.get('SLIPWAY_GITLAB_URL'),
   async connect(call, dialog, settings, target) {
     await connectGitlab(call, dialog, settings, target)

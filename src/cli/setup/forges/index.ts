@@ -1,4 +1,5 @@
 import { forgeAt, HOSTED_FORGES, type HostedForgeName } from '../../../core/forges.ts'
+import type { Problem } from '../../../core/model/problem.ts'
 import type { OriginRecord } from '../../../forge/local/origin-record.ts'
 import { ownerAndName, type RemoteAddress } from '../../../forge/local/remote-address.ts'
 import type { Call } from '../../call.ts'
@@ -9,6 +10,7 @@ import type { ForgeSetup, ForgeTarget } from './definition.ts'
 import { gitea } from './gitea.ts'
 import { github } from './github.ts'
 import { gitlab } from './gitlab.ts'
+import { assertServer, serverUrl, urlError } from './server-url.ts'
 
 const setups: Readonly<Record<HostedForgeName, ForgeSetup>> = { github, gitlab, gitea }
 
@@ -17,8 +19,29 @@ const CHOICES = Object.fromEntries(HOSTED_FORGES.map((name) => [name, setups[nam
   string
 >
 
+/** The questions to ask again after a problem, by its code. */
+const SUSPECTS: Readonly<Record<string, readonly string[]>> = {
+  'setup.gitlab-token': ['--gitlab-token-file'],
+  'setup.gitea-token': ['--gitea-token-file'],
+  'git.known-hosts': ['--known-hosts'],
+  'cli.setting': ['--forge-ca'],
+  'cli.option': ['--forge-ca'],
+  'forge.certificate': ['--forge-url', '--forge-ca'],
+  'forge.unavailable': ['--forge-url'],
+}
+
 /** Gives the app access to the repository, and stores its credentials. Stored answers are not asked for again. */
-export async function connectForge(
+export function connectForge(
+  call: Call<SetupOptions>,
+  dialog: Dialog,
+  settings: AppSettings,
+  origin: RemoteAddress,
+): Promise<OriginRecord> {
+  const suspects = ({ code }: Problem): readonly string[] => SUSPECTS[code] ?? ['--forge', '--forge-url']
+  return dialog.untilAccepted(() => askAndConnect(call, dialog, settings, origin), suspects)
+}
+
+async function askAndConnect(
   call: Call<SetupOptions>,
   dialog: Dialog,
   settings: AppSettings,
@@ -49,6 +72,7 @@ export async function connectForge(
     initial: serverOf(origin.webUrl),
     validate: (text) => urlError(serverOf(text)),
   })
+  if (dialog.interactive && (storedUrl ?? givenUrl) === undefined) await assertServer(setups[forge], serverOf(url))
   const publicUrl =
     settings.mode === 'up'
       ? undefined
@@ -74,20 +98,4 @@ export async function connectForge(
     deployKeys,
   }
   return { forge, ...(await setups[forge].connect(call, dialog, settings, target)) }
-}
-
-/** The server's address from a bare host, or from the URL of the repository or of the API. */
-function serverUrl(text: string, repository: string): string {
-  const url = (text.includes('://') ? text : `https://${text}`).replace(/\/+$/, '')
-  const page = url.replace(/\.git$/, '')
-  return page.toLowerCase().endsWith(`/${repository.toLowerCase()}`)
-    ? page.slice(0, -repository.length - 1)
-    : url.replace(/\/api\/v\d$/, '')
-}
-
-export function urlError(text: string): string | undefined {
-  return /^(?:https:\/\/[\w.-]+|http:\/\/(?:localhost|127\.0\.0\.1))(?::\d+)?(?:\/[\w./-]*)?$/.test(text) &&
-    URL.canParse(text)
-    ? undefined
-    : 'must be an https:// address without credentials or a query'
 }

@@ -26,6 +26,7 @@ import {
 import type { Site } from '../site.ts'
 import { sopsRecipients } from './recipients.ts'
 import { addToRunner, assertConnectionFree } from './runner-connection.ts'
+import { resolvePath } from '../../resolve-path.ts'
 
 export interface ImportOptions {
   readonly kubeconfig?: string
@@ -130,10 +131,7 @@ export function defaultKubeconfig({ KUBECONFIG, HOME }: Call<unknown>['terminal'
 function kubeconfigPath({ options, terminal: { cwd, environment } }: Call<ImportOptions>): string {
   const given = options.kubeconfig ?? defaultKubeconfig(environment)
   if (given !== undefined)
-    return resolve(
-      cwd,
-      given.replace(/^~(?=\/)/, () => environment['HOME'] ?? '~'),
-    )
+    return resolvePath(given, cwd, environment['HOME'])
   throw new Problem({
     code: 'cli.option',
     what: 'KUBECONFIG does not name exactly one file',

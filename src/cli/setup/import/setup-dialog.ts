@@ -5,7 +5,7 @@ import { writablePath } from '../../../forge/local/working-copy.ts'
 import { table } from '../../output/table.ts'
 import { readCluster } from '../../workspace/clusters.ts'
 import type { SetupContext } from '../site.ts'
-import { defaultKubeconfig, importCluster } from './import-cluster.ts'
+import { defaultKubeconfig, importCluster, type Imported } from './import-cluster.ts'
 import { observedRows, recommendations } from './report.ts'
 
 /** Options of `setup` that apply only to a cluster that Slipway builds. */
@@ -28,6 +28,7 @@ export async function importIntoSetup(
   const resumed = call.options.kubeconfig === undefined && existing?.imported !== undefined ? existing : undefined
   const connection = resumed && runner?.connections[resumed.imported.connection]
   const stored = connection?.kind === 'kubeconfig' ? connection : undefined
+  const askAndImport = async (): Promise<Imported> => {
   const kubeconfig = await dialog.text({
     message: 'Which kubeconfig should the runner use? Slipway only reads the cluster for now.',
     flag: '--kubeconfig',
@@ -37,7 +38,12 @@ export async function importIntoSetup(
   })
   const options = { ...(stored?.context && { context: stored.context }), ...call.options, kubeconfig }
   const args = resumed === undefined ? call.args : [resumed.name]
-  const imported = await importCluster({ ...call, options, args }, context, workspace, publicUrl)
+  return importCluster({ ...call, options, args }, context, workspace, publicUrl)
+  }
+  // Another kubeconfig does not help with a problem in the repository or on the command line.
+  const imported = await dialog.untilAccepted(askAndImport, ({ code }) =>
+    /^(?:cli|git|runner|import)\./.test(code) ? [] : ['--kubeconfig'],
+  )
   dialog.done(`Cluster ${imported.cluster}:`)
   dialog.verbatim(table(observedRows(imported)))
   for (const { what, remedy } of imported.unsupported) dialog.warn(`${what}. ${remedy}`)
