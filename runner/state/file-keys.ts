@@ -49,6 +49,12 @@ const NEXT_AGE = 'age-key.next'
 const NEXT_AGE_FOR = 'age-key.next.for'
 const OLD_AGE = 'age-key.old'
 
+/** A cluster's age identity, unless it has none or a rotation has added a second one. */
+export function soleAgeIdentity(keys: Keystore, repository: string, cluster: string): string | undefined {
+  const read = (name: string): string | undefined => keys.read(`${clusterDirectory(repository, cluster)}/${name}`)
+  return read(NEXT_AGE) === undefined ? read('age-key')?.trim() : undefined
+}
+
 /**
  * Stores a cluster's keys in the keystore, under `clusters/<repository>/<cluster>/`.
  * @param keyType - The type of newly generated deploy keys.

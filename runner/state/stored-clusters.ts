@@ -2,10 +2,11 @@ import { existsSync } from 'node:fs'
 import { readIdentity } from './identity.ts'
 import { IMPORT_RECORD } from './import-record.ts'
 import type { Keystore } from './keystore.ts'
-import { clusterDirectory, LOCAL_REPOSITORY } from './file-keys.ts'
+import { clusterDirectory, LOCAL_REPOSITORY, soleAgeIdentity } from './file-keys.ts'
 import { repositoryPath } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
+import { ageRecipient } from '../../src/secrets/age.ts'
 
 export { LOCAL_REPOSITORY }
 
@@ -52,6 +53,15 @@ export function enrolledFor(keys: Keystore, sshUrl: string): string {
   const path = repositoryPath(sshUrl)
   const offers = readIdentity(keys)?.repositories ?? []
   return offers.find((offer) => repositoryPath(offer.sshUrl) === path)?.repository ?? LOCAL_REPOSITORY
+}
+
+/** The age recipient of a cluster that was built from this keystore. Unknown while its key is being rotated. */
+export async function storedRecipient(keys: Keystore, spec: Owner): Promise<string | undefined> {
+  const repository = repositoryOfCluster(keys, spec)
+  const identity = hasCredentials(keys, repository, spec.name)
+    ? soleAgeIdentity(keys, repository, spec.name)
+    : undefined
+  return identity === undefined ? undefined : ageRecipient(identity)
 }
 
 function hasCredentials(keys: Keystore, repository: string, cluster: string): boolean {

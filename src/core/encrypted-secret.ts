@@ -57,11 +57,11 @@ export function missingCredentialWarnings(
   if (missing.length === 0) return unmovedCredentialWarning(spec, components, present)
   const names = missing.map(({ namespace, secret }) => `\`${namespace}/${secret}\``).join(', ')
   const them = missing.length === 1 ? 'it' : 'them'
-  // Secrets cannot be encrypted until the cluster has an age identity. The run after that merge creates one and reports
-  // its recipient.
+  // Secrets cannot be encrypted until the cluster has an age identity. The run after that merge creates one, and Slipway
+  // then proposes its recipient for `.sops.yaml`.
   const first = spec.gitops.secrets.sops
-    ? "once `.sops.yaml` has the recipient that the cluster's run reports, "
-    : `set \`gitops.secrets.sops\` to true and merge that first, add the recipient that the run reports to \`.sops.yaml\`, and then `
+    ? "once `.sops.yaml` has the cluster's age key, which Slipway adds after the first run, "
+    : `set \`gitops.secrets.sops\` to true and merge that first, let Slipway add the cluster's age key to \`.sops.yaml\`, and then `
   return `${names}: ${missing.length === 1 ? 'this Secret is' : 'these Secrets are'} not in the repository yet, and pods that need ${them} cannot start; ${first}run \`slipway secrets new ${spec.name}\` to create and encrypt ${them}`
 }
 

@@ -21,13 +21,7 @@ export function rekeyConfig(path: string, text: string, change: Rekeying): strin
   const values = new Set<unknown>()
   for (const [index, rule] of rules.entries())
     if (isSeq(list) && isRekeyed(rule, change)) collectAgeValues(list.items[index], document, values, new Set())
-  const edited = [...values]
-    .flatMap((value) => {
-      if (isSeq(value)) return listEdits(value, text, document, change)
-      return isScalar(value) ? scalarEdits(value, text, change) : []
-    })
-    .sort((a, b) => b.start - a.start)
-    .reduce((result, edit) => result.slice(0, edit.start) + edit.text + result.slice(edit.end), text)
+  const edited = editValues(text, document, values, change)
   if (hasDesiredRules(path, edited, rules, change)) return edited
   const removal = change.retired.length === 0 ? '' : `, and remove ${change.retired.join(' and ')}`
   throw new Problem({
@@ -37,6 +31,25 @@ export function rekeyConfig(path: string, text: string, change: Rekeying): strin
     remedy: `Add ${change.fresh} to each rule that has a key of the cluster${removal}. The rotation then continues.`,
     retry: 'later',
   })
+}
+
+/** Adds a recipient after those that one rule has. The caller must check the result, because rules can share a list. */
+export function addToRule(text: string, index: number, present: readonly string[], recipient: string): string {
+  const document = parseDocument(text)
+  const list = resolved(document.get('creation_rules', true), document)
+  const values = new Set<unknown>()
+  if (isSeq(list)) collectAgeValues(list.items[index], document, values, new Set())
+  return editValues(text, document, values, { held: present, retired: [], fresh: recipient })
+}
+
+function editValues(text: string, document: Document, values: ReadonlySet<unknown>, change: Rekeying): string {
+  return [...values]
+    .flatMap((value) => {
+      if (isSeq(value)) return listEdits(value, text, document, change)
+      return isScalar(value) ? scalarEdits(value, text, change) : []
+    })
+    .sort((a, b) => b.start - a.start)
+    .reduce((result, edit) => result.slice(0, edit.start) + edit.text + result.slice(edit.end), text)
 }
 
 /** Files with PGP or KMS keys cannot be re-encrypted here, so their rule changes only if it must. */

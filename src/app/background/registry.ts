@@ -12,6 +12,7 @@ import { endCoolingOffTask } from '../pull-requests/plan-pull-request.ts'
 import { replanAfterPushTask, replanOnNewBaseTask } from '../pull-requests/replan-after-push.ts'
 import { replanPullRequestTask, syncPullRequestTask } from '../sync/sync-pull-request.ts'
 import { syncBundleTask } from '../sync/sync-bundles.ts'
+import { proposeRecipientTask } from '../rotation/propose-recipient.ts'
 import { startDueRotationsTask } from '../rotation/schedule.ts'
 import { indexRunsTask } from '../jobs/run-index.ts'
 import { resumeClustersTask } from './resume.ts'
@@ -29,6 +30,7 @@ export const TASKS: readonly TaskDefinition<unknown>[] = [
   missedCommandTask,
   notifyJobTask,
   planMergeQueueTask,
+  proposeRecipientTask,
   publishTask,
   reconcileClusterTask,
   repairClusterTask,

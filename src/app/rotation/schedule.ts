@@ -23,6 +23,7 @@ import { isUnplannable, markUnplannable } from '../tasks/mark-unplannable.ts'
 import { type ClusterKey, START_DUE_ROTATIONS } from '../tasks/cluster-tasks.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
 import { detachedSince } from '../state/detached.ts'
+import { proposeRecipientTask } from './propose-recipient.ts'
 
 /** How often an overdue key is checked again, such as one whose runner is revoked. */
 const OVERDUE_MS = 3_600_000
@@ -99,6 +100,7 @@ async function rotateAgeKeyIfDue(
   const { document } = await updateDocument<RecipientDocument>(app.store, keys.recipient(repo, cluster), (known) =>
     known?.recipient === recipient ? undefined : { recipient, since: now },
   )
+  if (document?.value.proposed !== true) await scheduleTask(app, proposeRecipientTask, { repo, cluster })
   if (every === undefined || document === undefined) return undefined
   const due = dueAt(document.value.since, every)
   if (due > now) return due

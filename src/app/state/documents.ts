@@ -327,7 +327,12 @@ const CredentialRotationDocument = RotationEnvelope.extend({ rotation: Credentia
 export type CredentialRotationDocument = Infer<typeof CredentialRotationDocument>
 
 /** A cluster's age recipient, and when it was first observed. `recipient/<forge>/<repository>/<cluster>` */
-const RecipientDocument = z.object({ recipient: z.string(), since: Timestamp })
+const RecipientDocument = z.object({
+  recipient: z.string(),
+  since: Timestamp,
+  /** `.sops.yaml` had the recipient, or a pull request to add it was opened. */
+  proposed: z.literal(true).exactOptional(),
+})
 export type RecipientDocument = Infer<typeof RecipientDocument>
 
 /** A component's credential in the repository. */

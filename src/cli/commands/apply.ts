@@ -1,4 +1,4 @@
-import { applyCluster, type ApplyResult, traceCommands } from '../../../runner/index.ts'
+import { applyCluster, type ApplyResult, fileKeystore, storedRecipient, traceCommands } from '../../../runner/index.ts'
 import { blueprint } from '../../blueprint/blueprint.ts'
 import type { Plan } from '../../core/model/plan.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
@@ -27,6 +27,7 @@ import { type Part, PARTS } from '../../core/model/step.ts'
 import { visible } from '../../core/report/escape.ts'
 import { rememberHostKeys } from '../../forge/local/origin-record.ts'
 import { forgeAt } from '../../core/forges.ts'
+import { listRecipient } from '../secrets/list-recipient.ts'
 
 interface ApplyOptions {
   readonly yes?: boolean
@@ -121,6 +122,8 @@ export const apply: CommandSpec<ApplyOptions> = {
         volumeChanged: (text) => call.printError(`· ${visible(text)}\n`),
       },
     )
+    const recipient = result.outcome === 'succeeded' ? await storedRecipient(fileKeystore(config.state), spec) : undefined
+    if (recipient !== undefined) listRecipient(call, copy.root, spec, recipient)
     // The cluster now has these keys, so later commands must plan with them.
     if (result.outcome === 'succeeded' && globals.knownHosts !== undefined && forgeAt(copy.origin?.host ?? '') === undefined)
       await rememberHostKeys(copy.root, copy.repository.knownHosts).catch(() => undefined)

@@ -31,6 +31,8 @@ import { Keys, optionError } from './process-files.ts'
 import { checkPlacement, directoryInRepository } from './placement.ts'
 import { workingDirectory } from './working-directory.ts'
 import { writeFileAtomic } from './file-io.ts'
+import { findRunnerConfig } from '../workspace/runner-file.ts'
+import { listRecipient } from './list-recipient.ts'
 
 export interface NewFlags {
   readonly namespace?: string
@@ -82,6 +84,8 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
     isNamespaceChosen: isComponent || options.namespace !== undefined,
   })
   const given = terminal.interactive ? undefined : await pipedValues(requested, terminal)
+  const own = existing === undefined ? await knownRecipient(call, root, spec) : undefined
+  if (own !== undefined && secrets.size > 0) listRecipient(call, root, spec, own)
   const keys = new Keys(call)
   // Encrypt all files before writing any, so that a failure writes nothing.
   const encrypted = new Map<string, Uint8Array>()
@@ -122,11 +126,14 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
       `No component of ${spec.name} is missing a credential. To create your own Secret, pass a name and --ask KEY.\n`,
     )
   // The key of the user's own engine is often also their personal one.
-  else if (existing === undefined && (await hasOnlyPersonalKeys(recipients, spec, keys))) {
+  else if (existing === undefined && (own === undefined ? await hasOnlyPersonalKeys(recipients, spec, keys) : !recipients.has(own))) {
     const apps = shellQuote(relative(workingDirectory(call), join(root, directory)) || '.')
     print(
-      `\n! ${spec.name} cannot decrypt this yet: .sops.yaml lists only personal and backup keys. The cluster's recipient is printed at the end of its run, so build a new cluster without this Secret first.\n` +
-        `\nNext: add that recipient to .sops.yaml, run ${invocation} secrets updatekeys ${apps}, then commit, open a pull request and merge it\n`,
+      `\n! ${spec.name} cannot decrypt this yet: its age key is not among the recipients in .sops.yaml.\n` +
+        (own === undefined
+          ? `  Once the cluster is built, Slipway opens the pull request "Add the age key of ${spec.name} to .sops.yaml".\n\nNext: merge and pull that,`
+          : `\nNext: add ${own} to the rule for this file,`) +
+        ` run ${invocation} secrets updatekeys ${apps}, then commit, open a pull request and merge it\n`,
     )
   } else print('\nNext: commit them, open a pull request and merge it\n')
   json({ files: [...encrypted.keys()] })
@@ -176,6 +183,24 @@ function isComponentSecret(spec: ClusterSpec, [requested]: readonly PlacedCreden
   return missingCredentials(spec, componentsOf(spec), new Set()).some(
     ({ namespace, secret }) => namespace === requested?.namespace && secret === requested.secret,
   )
+}
+
+/** The cluster's recipient, if this machine is its runner. Creating a Secret does not depend on `runner.yaml`. */
+async function knownRecipient(
+  { globals, terminal }: Call<unknown>,
+  root: string,
+  spec: ClusterSpec,
+): Promise<string | undefined> {
+  try {
+    const config = await findRunnerConfig(root, globals, terminal)
+    if (config === undefined) return undefined
+    const { fileKeystore, storedRecipient } = await import('../../../runner/index.ts')
+    return await storedRecipient(fileKeystore(config.state), spec)
+  } catch (error) {
+    // The state of a service belongs to another user.
+    if (error instanceof Problem || (error as NodeJS.ErrnoException).code === 'EACCES') return undefined
+    throw error
+  }
 }
 
 /** True if no recipient can be the cluster's, because each is one of the user's identities or a backup recipient. */

@@ -20,6 +20,7 @@ import { inspectFile } from '../../../src/secrets/sops/index.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { bootstrapped, importedSpec } from '../../support/manifests.ts'
 import { type ConsoleOptions, slipway, temporaryRepository, type Ran } from './console.ts'
+import { fileKeystore } from '../../../runner/state/keystore.ts'
 
 /** A secret value that must appear only where it was requested. */
 const CANARY = 'canary-5d1f0c'
@@ -881,6 +882,23 @@ describe('slipway secrets new', () => {
     const next = await ada.run(['new', 'home', 'other', '--generate', 'token'])
     expect(next.out).toContain('Next: commit them')
     expect(next.out).not.toContain('!')
+  })
+
+  test("adds the cluster's key to .sops.yaml on the machine that built the cluster", async () => {
+    using ada = await cluster()
+    const { identity, recipient } = await newAgeKey()
+    ada.write('runner.yaml', ada.file('runner.example.yaml'))
+    chmodSync(join(ada.folder, 'runner.yaml'), 0o600)
+    const state = fileKeystore(join(ada.folder, '.slipway'))
+    state.write('clusters/local/home/age-key', `${identity}\n`)
+    await ada.run(['new', 'home', 'early', '--generate', 'token'])
+    expect(ada.file('.sops.yaml')).not.toContain(recipient)
+
+    state.write('clusters/local/home/kubeconfig', '')
+    const { out } = await ada.run(NEW, { answers: [CANARY] })
+    expect(ada.file(FILE)).toContain(recipient)
+    expect(out).toContain('secrets updatekeys clusters/home\n')
+    expect(out).not.toContain('cannot decrypt')
   })
 
   test('reads values from standard input and writes the manifest kind that the engine decrypts', async () => {
