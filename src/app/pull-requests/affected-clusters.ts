@@ -12,6 +12,7 @@ import type { KeyTypeMismatch } from '../deploy-keys/deploy-key-records.ts'
 import type { RunnerObjections } from '../runners/runner-denials.ts'
 import { type Claim, newClaims } from './competing-claims.ts'
 import { type SpecReport, specReport } from './spec-report.ts'
+import type { BackupState } from '../../core/model/backup-state.ts'
 
 /** A cluster that a pull request touches. */
 export type AffectedCluster = { readonly cluster: string } & (
@@ -46,6 +47,7 @@ export type AffectedCluster = { readonly cluster: string } & (
       readonly objections?: RunnerObjections
       readonly report?: SpecReport
       readonly claims?: readonly Claim[]
+      readonly backup?: BackupState
     }
   | { readonly kind: 'removed' }
 )
@@ -109,6 +111,7 @@ export interface LoadedCluster {
   readonly otherKeyType?: KeyTypeMismatch | undefined
   readonly mergedWith?: string | undefined
   readonly objections?: RunnerObjections | undefined
+  readonly backup?: BackupState | undefined
 }
 
 /** Decides what to report for a cluster and which bundle files may be committed. Any problem withholds plan and files. */
@@ -143,6 +146,7 @@ export function planAffectedCluster(loaded: LoadedCluster): {
       ...(otherKeyType && { otherKeyType }),
       ...(spec && { report: specReport(derived, previous, loaded.specChanged === false) }),
       ...(spec && loaded.specChanged === true && { claims: newClaims(previous?.spec, spec) }),
+      ...(loaded.backup && { backup: loaded.backup }),
       ...(loaded.objections && { objections: loaded.objections }),
       ...(rootChanges.length > 0 && { rootChanges, unapproved }),
       bundleChanges: loaded.baseDifference?.changes ?? [],

@@ -1,4 +1,4 @@
-import { backupState, describeBackup } from '../../core/model/backup-state.ts'
+import { describeBackup } from '../../core/model/backup-state.ts'
 import { bundle, emptyAppsWarning } from '../../core/model/bundle.ts'
 import { describeKeyType } from '../../core/rotation/key-type.ts'
 import { disruptsNodes, describeWindow } from '../../core/policy/maintenance-window.ts'
@@ -103,7 +103,8 @@ const SEPARATOR_CHARACTERS = '\n---\n\n'.length
 /** An overdue backup or a key type mismatch does not affect the plan, but the reviewer should know. */
 function warningsOf(
   {
-    derived: { cluster, spec, facts, plan },
+    derived: { cluster, spec, plan },
+    backup: state,
     otherKeyType,
     rootChanges,
     emptyApps,
@@ -114,7 +115,6 @@ function warningsOf(
   }: Extract<AffectedCluster, { readonly kind: 'planned' }>,
   others: readonly string[],
 ): { readonly warnings?: readonly string[] } {
-  const state = spec === undefined || facts === undefined ? undefined : backupState(spec, facts.facts)
   const warnings = [
     ...(objections?.configErrors ?? []),
     ...others,

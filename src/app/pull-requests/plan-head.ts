@@ -29,6 +29,7 @@ import { reviewObjects } from './review-objects.ts'
 import { reviewSecrets } from './review-secrets.ts'
 import { runnerObjections } from '../runners/runner-denials.ts'
 import { changesConnection, withoutConnection } from './changed-connection.ts'
+import { backupStatus } from '../status/backup-status.ts'
 
 /** Clusters that one pull request may touch. Each is read and planned, and a comment holds about this many. */
 const MAX_CLUSTERS = 50
@@ -113,8 +114,11 @@ async function planClusters(
     if (change.kind === 'misnamed') clusters.push(misnamedCluster(change))
     if (change.kind === 'removed') clusters.push({ kind: 'removed', cluster: change.cluster })
     if (change.kind !== 'present') continue
+    const loaded = await loadCluster(app, { info, pull, comparison, collisions }, change)
+    const { spec, facts } = loaded.derived
     const { affected, bundleFiles } = planAffectedCluster({
-      ...(await loadCluster(app, { info, pull, comparison, collisions }, change)),
+      ...loaded,
+      backup: spec?.backup && facts && (await backupStatus(app, info, facts.facts)),
       specChanged: change.specChanged,
     })
     clusters.push(affected)

@@ -98,7 +98,7 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
   const planned = unknown === undefined ? planWithFacts(spec, facts) : { problems: [unknown.toJSON()] }
   const failure =
     facts.gitops === undefined ? undefined : engineProblem(facts.gitops.engine, facts.gitops.status, cluster)
-  const backup = backupState(spec, facts)
+  const backup = backupState(spec, facts, facts.backup?.newest ? undefined : await lastRun(spec, config))
   const backupInfo = backup === undefined ? {} : { backup }
   const unobserved = spec.machines.filter(({ name }) => !Object.hasOwn(facts.machines, name)).map(({ name }) => name)
   // If no machine was observed, the plan says nothing about the cluster's state.
@@ -116,6 +116,12 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
     ...(drift && { drift }),
     problems: [...planned.problems, ...(failure === undefined ? [] : [failure])],
   }
+}
+
+/** When the last run from this machine ended. The first backup is not due before that. */
+async function lastRun({ name }: ClusterSpec, config: RunnerConfig): Promise<string | undefined> {
+  const { fileKeystore, journalOf, latestJob } = await import('../../../runner/index.ts')
+  return latestJob(await journalOf(fileKeystore(config.state)).entries(), name)?.at
 }
 
 /** Differences from a spec that was edited since the last run are pending changes, not drift. */

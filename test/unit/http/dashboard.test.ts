@@ -8,7 +8,7 @@ import { newAgeKey } from '../../../src/secrets/age.ts'
 import { finishRun, withCores } from '../app/built-cluster.ts'
 import { enrolled } from '../app/fake-runner.ts'
 import { type Harness, harness, homeSpec } from '../app/harness.ts'
-import { jobOf, merged } from '../app/scenario.ts'
+import { jobOf, merged, openAndPlan, pullRequestOf } from '../app/scenario.ts'
 import { CA, importedFacts, importedFile, OWN_FLUX } from '../core/imported-spec.ts'
 
 const TOKEN = 't'.repeat(32)
@@ -238,7 +238,7 @@ test('shows drift with its remedy, and escapes text from forges and machines', a
   }
 })
 
-test('shows an overdue backup in the list and on the cluster page', async () => {
+test('shows an overdue backup in the list, on the cluster page and in a plan, but not on a new cluster', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   const { recipient } = await newAgeKey()
@@ -247,10 +247,14 @@ test('shows an overdue backup in the list and on the cluster page', async () => 
   const facts = await finishRun(h, runner, spec)
   const ada = visitor(h)
   await ada.signIn()
+  const comment = async (branch: string) =>
+    (await pullRequestOf(h, await openAndPlan(h, { branch, spec: `${spec}# ${branch}\n` })))?.comment
   expect(await ada.text('/')).not.toContain('overdue')
+  expect(await comment('early')).not.toContain('overdue')
   h.advance(2 * 3_600_000)
   await runner.facts({ ...facts, takenAt: await h.app.store.now() })
   await ada.signIn()
+  expect(await comment('late')).toContain('no backup yet, overdue')
   expect(await ada.text('/')).toMatch(/overdue.*<small>backup</s)
   expect(await ada.text(`/clusters/github/${h.forge.repo.id}/home`)).toMatch(/Backups.*Overdue.*0 3 \* \* \*/s)
 })
