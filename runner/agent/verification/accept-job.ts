@@ -18,6 +18,7 @@ import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
 import type { Keystore } from '../../state/keystore.ts'
 import { deniedProblem } from '../../workflows/policy/policy.ts'
 import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
+import { formatMinute } from '../../../src/core/model/backup-state.ts'
 
 /** A verified job. The runner computed the plan itself, from its own copy of the commit. */
 export interface AcceptedJob {
@@ -71,7 +72,7 @@ export async function acceptJob(
   if (Date.parse(request.expiresAt) <= context.now)
     throw rejected(
       'runner.job-expired',
-      `the job expired at ${request.expiresAt}`,
+      `the job expired at ${formatMinute(request.expiresAt)}`,
       'Comment `/slipway apply` to queue it again.',
     )
   const offer = identity.repositories.find((known) => known.repository === request.repository)

@@ -9,6 +9,7 @@ import { siteProblems } from '../../workflows/policy/policy.ts'
 import type { RunnerConfig } from '../../config.ts'
 import type { GitMirror } from '../../clients/git-mirror.ts'
 import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
+import { formatMinute } from '../../../src/core/model/backup-state.ts'
 
 /** Kinds of steps that do what a rotation does: who may do those may do it. */
 const EQUIVALENT_STEPS = ['register-deploy-key', 'point-engine'] as const
@@ -37,7 +38,7 @@ export async function acceptRotation(
   if (Date.parse(request.expiresAt) <= now)
     throw rejected(
       'runner.job-expired',
-      `the rotation request expired at ${request.expiresAt}`,
+      `the rotation request expired at ${formatMinute(request.expiresAt)}`,
       'The app will send it again.',
     )
   const offer = identity.repositories.find((known) => known.repository === repository)

@@ -16,7 +16,7 @@ export function describeJob({ job }: JobDocument): string {
         ? `has started on ${inlineCode(job.runner)}.`
         : `is running on ${inlineCode(job.runner)}, ${job.progress.done.length} of ${job.progress.total} steps done.`
     case 'stopped':
-      return `stopped: ${plainText(job.problem.what)}.`
+      return `failed: ${plainText(job.problem.what)}.`
     case 'succeeded':
       return 'is up to date with the default branch.'
     case 'cancelled':

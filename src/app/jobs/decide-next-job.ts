@@ -11,6 +11,7 @@ import {
 import { PLANNER } from '../../core/model/plan.ts'
 import type { ProblemFields } from '../../core/model/problem.ts'
 import type { ClusterDocument, DesiredState, FactsDocument, JobDocument } from '../state/documents.ts'
+import { formatMinute } from '../../core/model/backup-state.ts'
 
 /** The inputs of {@link decideNextJob}. */
 export interface ClusterState {
@@ -162,7 +163,7 @@ export function stoppedForOutdatedFacts(job: Job): boolean {
 function expired(order: JobRequest): ProblemFields {
   return {
     code: 'job.expired',
-    what: `no runner claimed the job for ${order.cluster} before ${order.expiresAt}`,
+    what: `no runner claimed the job for ${order.cluster} before ${formatMinute(order.expiresAt)}`,
     remedy: 'Start a runner that is enrolled for this repository, then comment "/slipway apply".',
     retry: 'later',
   }

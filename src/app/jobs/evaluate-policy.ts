@@ -10,6 +10,7 @@ import type { MaintenanceWindow } from '../../core/spec/cluster-spec.ts'
 import { durationSeconds } from '../../core/spec/notation.ts'
 import type { Review, DesiredState } from '../state/documents.ts'
 import type { LoadedPolicy } from '../repository/policy.ts'
+import { formatSecond } from '../../core/model/backup-state.ts'
 
 /** Whether a merged plan may run now, and if not, why. */
 export type PolicyDecision = ({ readonly run: true } | { readonly run: false; readonly why: ProblemFields }) & {
@@ -139,7 +140,7 @@ function evaluateDestruction(
   if (start > current) {
     const rest = { remedy: 'Comment "/slipway cancel" to stop it.' }
     return {
-      ...wait('policy.cooling-off', `${describeDestruction(plan)}; it starts at ${start}`, rest),
+      ...wait('policy.cooling-off', `${describeDestruction(plan)}; it starts at ${formatSecond(start)}`, rest),
       turnsAt: start,
     }
   }

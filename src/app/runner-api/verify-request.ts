@@ -5,6 +5,7 @@ import { keys, type RunnerDocument } from '../state/documents.ts'
 import { verifySignature } from '../../secrets/signing.ts'
 import { updateDocument } from '../state/update-document.ts'
 import { admitRequest } from './replay-window.ts'
+import { formatSecond } from '../../core/model/backup-state.ts'
 
 /** A runner's request as received. `bodySha256` is the hex digest of the raw body. */
 export interface RunnerRequest {
@@ -39,7 +40,7 @@ export async function verifyRequest(app: App, request: RunnerRequest): Promise<R
   if (!(Math.abs(skewMs) <= CLOCK_SKEW_MS)) {
     throw new Problem({
       code: 'runner.clock',
-      what: `the clock of runner "${runner.id}" reads ${request.time}, but the app's reads ${now}`,
+      what: `the clock of runner "${runner.id}" reads ${formatSecond(request.time)}, but the app's reads ${formatSecond(now)}`,
       remedy:
         "Synchronize the runner's clock (chrony or systemd-timesyncd). The clocks may differ by at most two minutes.",
       retry: 'later',
@@ -69,7 +70,7 @@ function notAuthorized(): Problem {
 function outdated(runner: string, time: string): Problem {
   return new Problem({
     code: 'runner.clock',
-    what: `a request of runner "${runner}" is dated ${time}, well before its previous request`,
+    what: `a request of runner "${runner}" is dated ${formatSecond(time)}, well before its previous request`,
     remedy: "If the runner's clock was set back, its requests are accepted again within four minutes.",
     retry: 'later',
   })

@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { Problem } from '../../core/model/problem.ts'
 import { findRepositoryRoot } from '../../forge/local/working-copy.ts'
+import type { Call } from '../call.ts'
 import type { CommandEntry, CommandSpec } from '../command.ts'
 import { completeWords } from '../completion/candidates.ts'
 import { COMPLETION_SCRIPTS } from '../completion/scripts.ts'
@@ -16,13 +17,16 @@ export function completion(commands: readonly CommandEntry[]): CommandSpec<{ rea
     argumentText: '`bash`, `zsh` or `fish`',
     options: [['--complete', 'Print the candidates for the words after `--`; the scripts call this']],
     details:
-      'Completes commands, options and cluster names. See [Install Slipway](../how-to/install.md#shell-completion).',
+      'Completes commands, options, and the names of clusters and machines. See [Install Slipway](../how-to/install.md#shell-completion).',
     output: '{ script: string }; with `--complete` { candidates: [word: string, description: string][] }',
     exits: { 0: 'success', 1: 'the shell is not supported' },
     async run(call) {
       const { args, options, print, json } = call
       if (options.complete === true) {
-        const candidates = await completeWords(commands, args, () => clusterNames(workingDirectory(call)))
+        const candidates = await completeWords(commands, args, {
+          clusters: () => clusterNames(workingDirectory(call)),
+          machines: (cluster) => machineNames(call, cluster),
+        })
         print(candidates.map((candidate) => `${candidate.join('\t')}\n`).join(''))
         json({ candidates })
         return 0
@@ -40,6 +44,17 @@ export function completion(commands: readonly CommandEntry[]): CommandSpec<{ rea
       json({ script })
       return 0
     },
+  }
+}
+
+/** Loads the spec parser only now, so that other completions stay fast. */
+async function machineNames({ globals, terminal }: Call<unknown>, cluster: string): Promise<readonly string[]> {
+  try {
+    const { openWorkspace, readCluster } = await import('../workspace/clusters.ts')
+    const { machines } = await readCluster(await openWorkspace(globals, terminal), cluster)
+    return machines.map(({ name }) => name)
+  } catch {
+    return []
   }
 }
 

@@ -17,6 +17,7 @@ import type { Call } from '../call.ts'
 import type { CommandSpec } from '../command.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { table } from '../output/table.ts'
+import { formatSecond } from '../../core/model/backup-state.ts'
 
 interface LogsOptions extends AdminOptions {
   readonly list?: boolean
@@ -81,7 +82,7 @@ async function list(keys: Keystore, { print, json }: Call<LogsOptions>): Promise
     print(
       table([
         ['run', 'cluster', 'steps', 'result'],
-        ...runs.map(({ job, cluster = '', steps, ended }) => [job, cluster, String(steps), ended]),
+        ...runs.map(({ job, cluster = '', steps, ended }) => [job, cluster, String(steps), ended === 'stopped' ? 'failed' : ended]),
       ]),
     )
   json({ runs: runs.map(({ job, cluster, startedAt, steps }) => ({ job, cluster, startedAt, steps })) })
@@ -95,7 +96,7 @@ async function show(keys: Keystore, job: string | undefined, call: Call<LogsOpti
     print(`${run.job}: ${run.steps} steps on ${run.cluster}, plan ${run.plan.slice(0, 8)}\n`)
     for (const event of run.events) {
       const line = eventLine(event)
-      if (line !== undefined) print(`${event.at} ${visible(line)}\n`)
+      if (line !== undefined) print(`${formatSecond(event.at)} ${visible(line)}\n`)
     }
     json({ job: run.job, events: run.events })
     return 0

@@ -201,8 +201,8 @@ function appRow({
     commit?.slice(0, 7) ?? '',
     job === undefined
       ? 'none'
-      : `${describeJob(job)}${silentSince === undefined ? '' : `, no report from ${job.state === 'running' ? job.runner : 'the runner'} since ${silentSince}`}, ${job.order.id}`,
-    facts === undefined ? 'never' : `${facts.takenAt} by ${facts.runner}`,
+      : `${describeJob(job)}${silentSince === undefined ? '' : `, no report from ${job.state === 'running' ? job.runner : 'the runner'} since ${formatMinute(silentSince)}`}, ${job.order.id}`,
+    facts === undefined ? 'never' : `${formatMinute(facts.takenAt)} by ${facts.runner}`,
   ]
 }
 
@@ -213,7 +213,7 @@ function describeJob(job: Job): string {
     case 'running':
       return `running, ${job.progress.done.length} of ${job.progress.total} steps`
     case 'stopped':
-      return `stopped: ${job.problem.what}`
+      return `failed: ${job.problem.what}`
     case 'queued':
     case 'succeeded':
     case 'cancelled':

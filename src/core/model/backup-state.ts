@@ -64,6 +64,11 @@ export function describeBackup(state: BackupState): string {
   return overdue ? `${last}, overdue since ${formatMinute(due)}` : last
 }
 
+/** `2026-11-21 12:00:31 UTC` */
+export function formatSecond(instant: Instant): string {
+  return `${instant.slice(0, 10)} ${instant.slice(11, 19)} UTC`
+}
+
 /** `2026-11-21 12:00 UTC` */
 export function formatMinute(instant: Instant): string {
   return `${instant.slice(0, 10)} ${instant.slice(11, 16)} UTC`

@@ -15,7 +15,7 @@ const UNFINISHED: { readonly [S in Job['state']]?: Status } = {
   running: ['busy', 'Applying'],
   queued: ['quiet', 'Queued'],
   waiting: ['warn', 'Waiting'],
-  stopped: ['bad', 'Run stopped'],
+  stopped: ['bad', 'Run failed'],
   cancelled: ['warn', 'Run cancelled'],
 }
 

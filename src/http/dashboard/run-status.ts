@@ -8,7 +8,7 @@ export const RUN_STATES: { readonly [S in Job['state']]: Status } = {
   waiting: ['warn', 'waiting'],
   queued: ['quiet', 'queued'],
   running: ['busy', 'running'],
-  stopped: ['bad', 'stopped'],
+  stopped: ['bad', 'failed'],
   succeeded: ['good', 'done'],
   cancelled: ['bad', 'cancelled'],
   superseded: ['quiet', 'superseded'],

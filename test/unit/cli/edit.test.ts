@@ -91,6 +91,25 @@ describe('config', () => {
     expect(read()).toBe(text.replace('*cores', '8'))
   })
 
+  test('get reads a machine in a range', async () => {
+    const { run } = repository()
+    const get = async (key: string) => (await run('config', 'get', 'home', `machines.w-2${key}`)).out
+    expect([await get('.id'), await get('.address'), await get('.role')]).toEqual(['412\n', '10.4.0.22/24\n', 'worker\n'])
+    expect(await get('')).toContain('name: w-2\n')
+  })
+
+  test.each([
+    ['node remove home w', ['w-1', 'w-2', 'w-3', 'w-4']],
+    ['apply home --limit cp-1 n', ['nuc']],
+    ['detach home --skip cp-1,n', ['cp-1,nuc']],
+    ['config get home machines.n', ['machines.nuc']],
+    ['node add home ', []],
+    ['node remove ../.. ', []],
+  ])('completes machine names in "%s"', async (line, expected) => {
+    const { out } = await repository().run('completion', '--complete', '--', ...line.split(' '))
+    expect(out.match(/^\S+/gm) ?? []).toEqual(expected)
+  })
+
   test('get fails for a key that is not set', async () => {
     expect(await repository().run('config', 'get', 'home', 'gitops.interval')).toMatchObject({ status: 1, out: '' })
   })

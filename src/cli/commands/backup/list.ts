@@ -13,6 +13,7 @@ import type { CommandSpec } from '../../command.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import { table } from '../../output/table.ts'
 import { reasonLabel } from './reason.ts'
+import { formatSecond } from '../../../core/model/backup-state.ts'
 
 export const backupList: CommandSpec<Readonly<Record<string, never>>> = {
   arguments: '[cluster...]',
@@ -54,7 +55,7 @@ function listing({ cluster, store, bucket }: StoredBackups): string {
   const rows = store
     .list()
     .map(({ takenAt, reason, kubernetesVersion, bytes, file }) => [
-      takenAt,
+      formatSecond(takenAt),
       reasonLabel(reason),
       kubernetesVersion,
       mebibytes(bytes),

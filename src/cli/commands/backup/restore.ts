@@ -16,6 +16,7 @@ import { openWorkspace, readCluster } from '../../workspace/clusters.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 import { readIdentityFile } from './identity-file.ts'
 import { resolvePath } from '../../resolve-path.ts'
+import { formatMinute } from '../../../core/model/backup-state.ts'
 
 interface RestoreOptions {
   readonly from?: string
@@ -88,7 +89,7 @@ export const backupRestore: CommandSpec<RestoreOptions> = {
       print('No machine was changed.\n')
       return 1
     }
-    print(`\n✔ Restored ${spec.name} as of ${takenAt}.\n\n${clusterState(result.facts)}`)
+    print(`\n✔ Restored ${spec.name} as of ${formatMinute(takenAt)}.\n\n${clusterState(result.facts)}`)
     const missing = recipientMissingFromRule(workspace.copy.root, spec, result.recipients)
     if (missing !== undefined)
       print(
@@ -112,7 +113,7 @@ async function confirmRestore(
   const { machine, takenAt, preparation, unreachableControlPlanes, wipeCommand } = proposal
   const { options, terminal, print } = call
   if (preparation.steps.length > 0) print(terminalPlan(preparation, { steps: true }))
-  print(`\n${machine} will become the control plane of ${cluster}, with its state as of ${takenAt}.\n`)
+  print(`\n${machine} will become the control plane of ${cluster}, with its state as of ${formatMinute(takenAt)}.\n`)
   if (unreachableControlPlanes.length > 0)
     print(
       `\n! These control planes are unreachable: ${unreachableControlPlanes.join(', ')}. One that is only powered off still holds the old cluster. Keep it off the network until you have run this on it as root: ${wipeCommand}\n`,

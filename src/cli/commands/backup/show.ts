@@ -4,6 +4,7 @@ import { visible } from '../../../core/report/escape.ts'
 import { readIdentityFile } from './identity-file.ts'
 import type { CommandSpec } from '../../command.ts'
 import { reasonLabel } from './reason.ts'
+import { formatMinute } from '../../../core/model/backup-state.ts'
 
 export const backupShow: CommandSpec<{ readonly identity?: string }> = {
   arguments: '<file>',
@@ -24,7 +25,7 @@ export const backupShow: CommandSpec<{ readonly identity?: string }> = {
     const keys = snapshot.keys === undefined ? '' : `, ${snapshot.keys} keys`
     print(
       [
-        `${cluster}, ${takenAt}, ${reasonLabel(reason)}`,
+        `${cluster}, ${formatMinute(takenAt)}, ${reasonLabel(reason)}`,
         `  from        ${node} (${address}), Kubernetes ${kubernetesVersion}`,
         `  repository  ${repositoryUrl}`,
         `  ${datastore.padEnd(10)}  ${mebibytes(snapshot.bytes)}${keys}, revision ${snapshot.revision}`,

@@ -7,13 +7,14 @@ import { isOverLimit } from '../../../core/spec/source-text.ts'
 import type { CommandSpec } from '../../command.ts'
 import { openWorkspace, readClusters } from '../../workspace/clusters.ts'
 import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'
+import { withOwnEntry } from '../../../core/spec/edit/own-entry.ts'
 
 const KEYS =
   'A key is a dotted path below `spec`, such as `kubernetes.version` or `machines.w-1.labels.example.org/tier`. A list item is selected by its name or index. Put other keys that contain dots in brackets: `values[grafana.ini]`.'
 
 export const configGet: CommandSpec<unknown> = {
   arguments: '<cluster> <key>',
-  details: `${KEYS} Prints the value as written; the defaults are in the [spec reference](spec.md).`,
+  details: `${KEYS} Prints the value as written, and for a machine in a range its own value; the defaults are in the [spec reference](spec.md).`,
   output: '{ cluster: string, key: string, value: unknown }',
   exits: { 0: 'success', 1: 'error, or the key is not set' },
   async run({ args: [name = '', key = ''], globals, terminal, print, json }) {
@@ -21,7 +22,8 @@ export const configGet: CommandSpec<unknown> = {
     const { cluster = name, file = '', text = '' } = found ?? {}
     const refused = found?.problems.find(isOverLimit)
     if (refused !== undefined) throw new Problem(refused)
-    const data = parseYaml(text)?.data
+    const whole = parseYaml(text)?.data
+    const data = withOwnEntry(whole, key) ?? whole
     const path = resolveKey(data, key)
     const value = valueAt(data, ...path)
     if (value === undefined)
@@ -34,7 +36,8 @@ export const configGet: CommandSpec<unknown> = {
             : 'Check the spelling. A field that is not set has the default from the spec reference.',
         retry: 'never',
       })
-    const written = textAt(text, path)
+    // A range's list or sequence, such as `411..`, is not the value of one machine.
+    const written = value === valueAt(whole, ...path) ? textAt(text, path) : undefined
     print(written === undefined ? stringify(value) : `${written}\n`)
     // In a cluster file, 1.30 is a version and not the number 1.3.
     json({ cluster, key, value: typeof value === 'number' && written?.includes('.') === true ? written : value })

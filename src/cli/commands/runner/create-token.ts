@@ -1,6 +1,7 @@
 import { ADMIN_OPTIONS, type AdminOptions, callAdmin } from '../../session/admin.ts'
 import { withUpSettings } from '../../session/up-settings.ts'
 import type { CommandSpec } from '../../command.ts'
+import { formatMinute } from '../../../core/model/backup-state.ts'
 
 export const tokenCreate: CommandSpec<AdminOptions & { readonly repo?: readonly string[] }> = {
   options: [['--repo <owner/name...>', 'Repositories that the runner may work for'], ...ADMIN_OPTIONS],
@@ -13,7 +14,7 @@ export const tokenCreate: CommandSpec<AdminOptions & { readonly repo?: readonly 
     const names = options.repo ?? []
     const { token, expiresAt } = await callAdmin({ options, terminal }, 'create-token', { repositories: [...names] })
     print(`${token}\n`)
-    printError(`Valid until ${expiresAt} for one runner of ${names.join(', ')}.\n`)
+    printError(`Valid until ${formatMinute(expiresAt)} for one runner of ${names.join(', ')}.\n`)
     printError('Next, on the runner: slipway runner enroll --app URL --name NAME --token-file FILE\n')
     json({ token, expiresAt, repositories: names })
     return 0

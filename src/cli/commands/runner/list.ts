@@ -2,6 +2,7 @@ import { ADMIN_OPTIONS, type AdminOptions, callAdmin } from '../../session/admin
 import { withUpSettings } from '../../session/up-settings.ts'
 import type { CommandSpec } from '../../command.ts'
 import { table } from '../../output/table.ts'
+import { formatMinute } from '../../../core/model/backup-state.ts'
 
 export const runnerList: CommandSpec<AdminOptions> = {
   options: ADMIN_OPTIONS,
@@ -19,9 +20,9 @@ export const runnerList: CommandSpec<AdminOptions> = {
           ...runners.map(({ id, repositories, lastSeen, version, revoked }) => [
             id,
             repositories.map((repo) => `${repo.forge}/${repo.id}`).join(', '),
-            lastSeen ?? 'never',
+            lastSeen === undefined ? 'never' : formatMinute(lastSeen),
             version ?? '',
-            revoked === undefined ? '' : `revoked ${revoked}`,
+            revoked === undefined ? '' : `revoked ${formatMinute(revoked)}`,
           ]),
         ]),
       )

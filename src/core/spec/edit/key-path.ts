@@ -12,8 +12,7 @@ const SEGMENT = /\[["']?(.+?)["']?\]|((?:\{[^}]*\}|[^.[\]])+)/g
  * @throws Problem `cli.key` if a list has no such item.
  */
 export function resolveKey(data: unknown, key: string): Path {
-  const segments = [...key.matchAll(SEGMENT)].map(([, quoted, plain]) => quoted ?? plain ?? '')
-  if (segments[0] !== 'spec' && segments[0] !== 'metadata') segments.unshift('spec')
+  const segments = keySegments(key)
   const path: (string | number)[] = []
   for (const [at, segment] of segments.entries()) {
     if (path.at(-1) === 'labels') return [...path, segments.slice(at).join('.')]
@@ -21,6 +20,12 @@ export function resolveKey(data: unknown, key: string): Path {
     path.push(Array.isArray(list) ? indexIn(list, segment, path) : segment)
   }
   return path
+}
+
+/** The parts of a dotted key, starting with `spec` or `metadata`. */
+export function keySegments(key: string): readonly string[] {
+  const segments = [...key.matchAll(SEGMENT)].map(([, quoted, plain]) => quoted ?? plain ?? '')
+  return segments[0] === 'spec' || segments[0] === 'metadata' ? segments : ['spec', ...segments]
 }
 
 /** The names of a list's items, as written. */

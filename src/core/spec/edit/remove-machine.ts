@@ -53,7 +53,7 @@ function rangeName(range: string, names: readonly string[]): string | undefined 
 }
 
 /** A field's value for only the machines at these consecutive positions of its range. */
-function narrow(field: string, value: unknown, positions: readonly number[]): unknown {
+export function narrow(field: string, value: unknown, positions: readonly number[]): unknown {
   if (!PER_MACHINE.has(field)) return value
   const [first = 0] = positions
   const single = positions.length === 1
