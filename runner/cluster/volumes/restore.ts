@@ -27,6 +27,8 @@ export interface VolumeRestore {
   readonly signal: AbortSignal
   /** Asked once, before any change, if an existing claim must be replaced. */
   confirm(replacement: { readonly claim: string; readonly volume: string; readonly pods: string[] }): Promise<boolean>
+  /** Asked before any change if the target is another namespace than the volume's own, and does not exist. */
+  confirmNamespace(namespace: string): Promise<boolean>
   progress(text: string): void
 }
 
@@ -48,6 +50,8 @@ export async function restoreVolume(kube: KubeApi, request: VolumeRestore): Prom
   const planned = nextRestoreAction(first)
   if (planned.kind === 'refuse') throw new Problem(planned.problem)
   if (planned.kind === 'done') return { outcome: 'already-bound', claim }
+  const isNewNamespace = first.namespace === undefined && target.namespace !== first.volume.claimRef?.namespace
+  if (isNewNamespace && !(await request.confirmNamespace(target.namespace))) return { outcome: 'declined', claim }
   let displaced = displacedVolume(first)?.name
   const pods = podsUsing(first).map(({ name }) => name)
   if (displaced !== undefined && !(await request.confirm({ claim, volume: displaced, pods })))

@@ -13,7 +13,7 @@ export const volumesRestore: CommandSpec<{ readonly to?: string; readonly yes?: 
   argumentText: 'Cluster name, and the name of the PersistentVolume',
   options: [
     ['--to <claim>', 'The claim to bind it to, as `name` or `namespace/name` (default: its former claim)'],
-    ['--yes', 'Replace an existing claim without asking'],
+    ['--yes', 'Replace an existing claim, or create the namespace of `--to`, without asking'],
   ],
   details:
     'Checks the size, class and node first, then creates the claim with its labels and annotations, and its namespace if that is gone. If the claim already exists with another volume, that volume is retained, and the claim and the pods that use it are deleted and recreated. No data is deleted. It refuses a claim that an operator owns. See [Restore a deleted volume](../how-to/restore-a-volume.md).',
@@ -46,6 +46,12 @@ export const volumesRestore: CommandSpec<{ readonly to?: string; readonly yes?: 
             if (options.yes === true) return true
             assertCanPrompt(call, 'volume.not-confirmed', 'Pass --yes to replace the claim.')
             return confirm(terminal, 'Continue?')
+          },
+          async confirmNamespace(namespace) {
+            print(`The namespace ${namespace} does not exist.\n`)
+            if (options.yes === true) return true
+            assertCanPrompt(call, 'volume.not-confirmed', 'Check the spelling of --to, or pass --yes to create the namespace.')
+            return confirm(terminal, 'Create it?')
           },
           progress: (text) => print(`◐ ${visible(text)}\n`),
         })

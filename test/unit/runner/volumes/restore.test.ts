@@ -23,6 +23,16 @@ test('recreates the namespace and the claim with its labels and annotations, and
   expect(await site.restore(name)).toMatchObject({ outcome: 'already-bound' })
 })
 
+test('creates another namespace only when confirmed', async () => {
+  const site = storageCluster()
+  const name = await site.release('data')
+  const to = { namespace: 'shpo' }
+  const before = structuredClone(site.volume(name))
+  expect(await site.restore(name, { to })).toEqual({ outcome: 'declined', claim: 'shpo/data' })
+  expect([site.find('Namespace', 'shpo'), site.volume(name)]).toEqual([undefined, before])
+  expect(await site.restore(name, { to, confirmNamespace: async () => true })).toMatchObject({ outcome: 'restored' })
+})
+
 test('replaces a new claim only when confirmed, and keeps its volume for the full period', async () => {
   const site = storageCluster()
   const name = await site.release('data')

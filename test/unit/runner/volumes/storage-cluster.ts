@@ -201,6 +201,7 @@ export function storageCluster() {
         clock,
         signal: new AbortController().signal,
         confirm: async () => true,
+        confirmNamespace: async () => false,
         progress: () => undefined,
         ...change,
       }),
