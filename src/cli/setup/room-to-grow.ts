@@ -3,10 +3,8 @@ import { Problem } from '../../core/model/problem.ts'
 import { getOwn } from '../../core/planner/context.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { freeAddressNear } from '../init/free-ranges.ts'
+import { SPARE_VMS } from '../workspace/starter-runner.ts'
 import type { Dialog } from './dialog.ts'
-
-/** VMs that can be added to a cluster before its `runner.yaml` needs an edit. */
-const SPARE_VMS = 7
 
 type AllowLists = Readonly<Record<string, readonly (string | number)[]>>
 

@@ -1,11 +1,14 @@
 import { type HostAnswers, STARTER, type StarterAnswers } from '../../../templates/starters/cluster.ts'
-import { formatAddress, parseAddress, parseInterface } from '../../core/spec/ipv4.ts'
+import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/spec/ipv4.ts'
 import { runnerYaml } from './runner-yaml.ts'
 
 const STATE = '.slipway'
 
+/** VMs that can be added to a cluster before its `runner.yaml` needs an edit. */
+export const SPARE_VMS = 7
+
 export interface StarterRunner {
-  /** The text of `runner.example.yaml`, which allows exactly what the starter cluster needs. */
+  /** The text of `runner.example.yaml`, which allows the starter cluster and leaves room for more VMs. */
   readonly runner: string
   /** The entries to add to an existing `runner.yaml`, by field. */
   readonly allowed: Readonly<Record<string, string>>
@@ -13,9 +16,12 @@ export interface StarterRunner {
 
 export function starterRunner(answers: StarterAnswers): StarterRunner {
   const { name, firstId, vlan, pool } = answers
-  const first = parseInterface(answers.firstAddress)?.address ?? 0
-  const vmids = `${firstId}-${firstId + 2}`
-  const hosts = [0, 1, 2].map((step) => formatAddress(first + step))
+  const { address: first = 0, prefix = 32 } = parseInterface(answers.firstAddress) ?? {}
+  const vmids = `${firstId}-${firstId + 2 + SPARE_VMS}`
+  const broadcast = subnetOf(first, prefix).base + 2 ** (32 - prefix) - 1
+  const following = Array.from({ length: SPARE_VMS + 1 }, (_, step) => first + 3 + step)
+  const spare = following.filter((address) => address < broadcast && address !== parseAddress(answers.gateway))
+  const hosts = [first, first + 1, first + 2, ...spare.slice(0, SPARE_VMS)].map(formatAddress)
   return {
     runner: runnerYaml({
       state: STATE,

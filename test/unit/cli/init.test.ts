@@ -38,6 +38,17 @@ test("writes K3s on Proxmox with a pool, a VLAN and the user's key", async () =>
   expect(steps.has('init-k3s/cp-1')).toBe(true)
 })
 
+test('leaves room for more VMs in the example runner.yaml, without the gateway and the end of the subnet', async () => {
+  using repository = temporaryRepository()
+  await slipway(repository.folder, ['init', '--first-address', '10.4.0.249/24', '--gateway', '10.4.0.253'])
+  const file = join(repository.folder, 'runner.example.yaml')
+  chmodSync(file, 0o600)
+  expect(readRunnerConfig(file).allow).toMatchObject({
+    vmids: ['401-410'],
+    hosts: [249, 250, 251, 252, 254].map((last) => `10.4.0.${last}`),
+  })
+})
+
 test('omits the pool and the key on request, and counts addresses across an octet', async () => {
   const steps = await initSteps(['--pool', 'none', '--ssh-key', 'none', '--first-address', '10.4.0.255/16'])
   expect(steps.get('create-vm/w-1')).toMatchObject({ address: '10.4.1.0/16', authorizedKeys: [] })

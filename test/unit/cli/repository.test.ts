@@ -87,7 +87,7 @@ describe('init', () => {
     chmodSync(join(folder, 'runner.example.yaml'), 0o600)
     const runner = readRunnerConfig(join(folder, 'runner.example.yaml'))
     expect(runner.clusters).toEqual(['lab-2'])
-    expect(runner.allow.vmids).toEqual(['900-902'])
+    expect(runner.allow.vmids).toEqual(['900-909'])
     const { json } = await slipway(folder, ['plan', '--json'])
     const [made] = json[0]!['clusters'] as { readonly plan: Plan }[]
     expect(policyProblems(made!.plan, noFacts(made!.plan.cluster), undefined, runner)).toEqual([])
@@ -178,7 +178,7 @@ describe('init', () => {
     expect(config.rules?.map(({ pathRegex, keyGroups }) => [pathRegex, keyGroups])).toEqual(
       ['home', 'lab'].map((name) => [String.raw`^clusters/${name}/.*\.sops\.ya?ml$`, [[recipient]]]),
     )
-    expect(out).toContain("clusters: [lab], vmids: ['404-406'], hosts: [10.4.0.14, 10.4.0.15, 10.4.0.16]")
+    expect(out).toContain("clusters: [lab], vmids: ['404-413'], hosts: [10.4.0.14, 10.4.0.15, 10.4.0.16, 10.4.0.17,")
     expect(await slipway(folder, ['validate'])).toMatchObject({ status: 0 })
     const refused = await slipway(folder, ['init', 'third', '--first-id', '403'])
     expect(refused).toMatchObject({ status: 1, out: expect.stringContaining('VM ID 403 of') as string })
