@@ -1,5 +1,5 @@
 import type { App } from '../app.ts'
-import { type JobDocument, keys, type RepositoryDocument, type RunIndexDocument } from '../state/documents.ts'
+import { type JobDocument, keys, type PullRequestDocument, type RepositoryDocument, type RunIndexDocument } from '../state/documents.ts'
 import { isInvalidDocument } from '../state/validated-store.ts'
 import { findDocuments, firstPage, type Page, type PageRequest } from './paging.ts'
 
@@ -8,6 +8,7 @@ export interface RunView {
   readonly cluster: string
   /** Absent if it has just expired or is invalid. */
   readonly document: JobDocument | undefined
+  readonly title: string | undefined
 }
 
 /** The runs of some repositories, or of one cluster in them, newest first. */
@@ -33,10 +34,24 @@ export async function listRuns(
   )
   const items: RunView[] = []
   for (const entry of page.items) {
-    const job = await app.store.get<JobDocument>(keys.job(entry.id)).catch((error: unknown) => {
-      if (!isInvalidDocument(error)) throw error
-    })
-    items.push({ repository: entry.repository, cluster: entry.cluster, document: job?.value })
+    const document = await readIfValid<JobDocument>(app, keys.job(entry.id))
+    const title = document && (await runTitle(app, document))
+    items.push({ repository: entry.repository, cluster: entry.cluster, document, title })
   }
   return { ...page, items }
+}
+
+/** The title of a run's pull request. Earlier releases did not store it. */
+export async function runTitle(app: Pick<App, 'store'>, { repo, job }: JobDocument): Promise<string | undefined> {
+  const { pull } = job.order
+  return pull === undefined ? undefined : (await readIfValid<PullRequestDocument>(app, keys.pull(repo, pull)))?.title
+}
+
+async function readIfValid<T>({ store }: Pick<App, 'store'>, key: string): Promise<T | undefined> {
+  try {
+    return (await store.get<T>(key))?.value
+  } catch (error) {
+    if (!isInvalidDocument(error)) throw error
+    return undefined
+  }
 }

@@ -251,6 +251,7 @@ async function buildDocument(
   return {
     repo: { forge: info.forge, id: info.id },
     number: pull.number,
+    title: pull.title,
     state: 'open',
     head: pull.head,
     fork: pull.fork,

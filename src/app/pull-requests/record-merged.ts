@@ -26,6 +26,7 @@ export async function recordMerged(app: App, repo: RepoRef, pull: PullRequest): 
   const document: PullRequestDocument = {
     repo: { forge: repo.forge, id: repo.id },
     number,
+    title: pull.title,
     state: 'merged',
     head,
     fork,

@@ -51,6 +51,7 @@ const Approver = z.object({ login: z.string(), at: Timestamp, writtenAt: Timesta
 const PullRequestDocument = z.object({
   repo: StoredRepo,
   number: z.int(),
+  title: z.string().exactOptional(),
   state: z.enum(['open', 'closed', 'merged']),
   head: z.string(),
   fork: z.boolean(),

@@ -112,9 +112,10 @@ function nodes(view: ClusterView): Markup {
     const { vm, host } = getOwn(facts?.machines ?? {}, name) ?? {}
     const status: Status =
       node === undefined ? absent : node.ready ? ['good', 'Ready'] : [optional ? 'quiet' : 'bad', 'NotReady']
+    const pending = pendingLoss(view, name)
     return [
       name,
-      html`${mark(status)}${node?.unschedulable && html`<small>cordoned</small>`}`,
+      html`${mark(status)}${node?.unschedulable && html`<small>cordoned</small>`}${pending && html`<small>${mark(pending)}</small>`}`,
       role,
       node?.kubeletVersion,
       node?.address,
@@ -128,6 +129,18 @@ function nodes(view: ClusterView): Markup {
     columns,
     rows.map((row) => row.slice(0, columns.length)),
   )
+}
+
+/** What the unfinished run takes from a machine. A failed run may be resumed, so it counts. */
+function pendingLoss({ job: document }: ClusterView, machine: string): Status | undefined {
+  const { job, plan } = document ?? {}
+  if (job === undefined || plan === undefined || ['succeeded', 'cancelled', 'superseded'].includes(job.state))
+    return undefined
+  const { change, impact } = plan.machines.find((one) => one.machine === machine) ?? {}
+  const isDestroyed = plan.destroys.some(({ kind, name }) => kind === 'machine' && name === machine)
+  if (change === 'leaves') return isDestroyed ? ['bad', 'to be destroyed'] : ['warn', 'to be removed']
+  if (isDestroyed || impact === 'replace') return ['bad', 'to be replaced']
+  return impact === 'data-loss' ? ['bad', 'loses data'] : undefined
 }
 
 /** The engine reports one status for the whole bundle, so its components share it. */

@@ -24,13 +24,17 @@ import {
   type Status,
   table,
 } from './widgets.ts'
+import { runTitle } from '../../app/dashboard/runs.ts'
 
 /** Job IDs have at least 120 random bits, so only readers of the pull request know the link. */
 const ID = /^[A-Za-z0-9_-]{16,100}$/
 
+/** A longer plan shows only its running and failed steps at first. */
+const UNFOLDED_STEPS = 5
+
 /**
  * The page of one run: state, timeline, steps and stored output. The link alone opens it, but only a viewer who can read
- * the repository gets its name and links into it.
+ * the repository gets its name, the pull request's title and links into it.
  */
 export async function runPage(app: App, id: string, viewer: Viewer | undefined): Promise<Markup | undefined> {
   const stored = ID.test(id) ? (await app.store.get<JobDocument>(keys.job(id)))?.value : undefined
@@ -40,6 +44,7 @@ export async function runPage(app: App, id: string, viewer: Viewer | undefined):
   const { order } = job
   const now = Date.parse(await app.store.now())
   const repository = readableRepository(viewer, repo)
+  const title = repository && (await runTitle(app, stored))
   const status = RUN_STATES[job.state]
   const notes = job.state === 'succeeded' ? job.notes : []
   const hasSteps = plan !== undefined && plan.steps.length > 0
@@ -53,7 +58,7 @@ export async function runPage(app: App, id: string, viewer: Viewer | undefined):
           Run of
           ${repository ? html`<a href="${clusterPath(repo, order.cluster)}">${order.cluster}</a>` : order.cluster}
         </h1>
-        ${badge(status)}
+        ${badge(status)} ${title !== undefined && html`<p>${title}</p>`}
         ${plan && html`<p class="quiet">Plan <code>${order.planDigest.slice(0, 8)}</code>: ${headline(plan)}</p>`}
       </div>
       <div>${runNotice(job, now)}</div>
@@ -79,7 +84,7 @@ export async function runPage(app: App, id: string, viewer: Viewer | undefined):
       ${hasSteps && steps(plan, progress)}
       ${section(
         'Output',
-        html`${output === '' ? html`<p class="card quiet">No output.</p>` : html`<pre class="card">${output}</pre>`}
+        html`${output === '' ? html`<p class="card quiet">No output.</p>` : html`<div class="card output" role="region" aria-label="Output" tabindex="0"><pre>${output}</pre></div>`}
         ${log.dropped > 0 && html`<p>${log.dropped} characters were omitted from the middle.</p>`}`,
       )}`,
   )
@@ -87,12 +92,23 @@ export async function runPage(app: App, id: string, viewer: Viewer | undefined):
 
 function steps(plan: StoredPlan, progress: Progress): Markup {
   const statuses = stepStatuses(progress)
-  const rows = plan.steps.map(({ id, summary }) => [
-    html`<code>${id}</code>`,
-    summary,
-    mark(statuses.get(id) ?? ['quiet', 'pending']),
-  ])
-  return section(count(plan.steps.length, 'step'), table(['Step', 'Change', 'Status'], rows))
+  const list = (listed: StoredPlan['steps']): Markup =>
+    table(
+      ['Step', 'Change', 'Status'],
+      listed.map(({ id, summary }) => [html`<code>${id}</code>`, summary, mark(statuses.get(id) ?? ['quiet', 'pending'])]),
+    )
+  const title = count(plan.steps.length, 'step')
+  if (plan.steps.length <= UNFOLDED_STEPS) return section(title, list(plan.steps))
+  const active = plan.steps.filter(({ id }) => ['busy', 'bad'].includes(statuses.get(id)?.[0] ?? ''))
+  // The wrapper keeps the place of <details>, so that an update in place does not close it.
+  return section(
+    title,
+    html`<div>${active.length > 0 && list(active)}</div>
+      <details>
+        <summary>All steps</summary>
+        ${list(plan.steps)}
+      </details>`,
+  )
 }
 
 function stepStatuses({ running, failed, done }: Progress): ReadonlyMap<string, Status> {

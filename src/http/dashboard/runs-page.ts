@@ -15,14 +15,15 @@ export function runsPage(options: PageOptions, runs: readonly RunView[], pages: 
 }
 
 export function runsTable(runs: readonly RunView[], now: number): Markup {
-  const rows = runs.map(({ repository, cluster, document }) => {
+  const rows = runs.map(({ repository, cluster, document, title }) => {
     const where = html`<a href="${clusterPath(repository, cluster)}">${cluster}</a
       ><small>${repository.fullName}</small>`
     if (document === undefined) return ['Expired or unreadable', undefined, where, undefined, undefined, undefined]
     const { job, plan } = document
     const { order } = job
+    const summary = plan === undefined ? 'no plan' : headline(plan)
     return [
-      html`<a href="/runs/${order.id}">${plan === undefined ? 'no plan' : headline(plan)}</a>`,
+      html`<a href="/runs/${order.id}">${title ?? summary}</a>${title !== undefined && html`<small>${summary}</small>`}`,
       html`${badge(RUN_STATES[job.state])} ${progressBar(job)}`,
       where,
       html`${pullRequestLink(repository, repository, order)}<small>${commitLink(repository, order.commit)}</small>`,

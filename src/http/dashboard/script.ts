@@ -19,6 +19,7 @@ function patch(old, fresh) {
     else old.nodeValue = text
     return
   }
+  if (old.open) fresh.open = true
   for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name)
   for (const { name, value } of fresh.attributes) old.setAttribute(name, value)
   const [before, after] = [[...old.childNodes], [...fresh.childNodes]]

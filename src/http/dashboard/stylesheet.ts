@@ -85,9 +85,13 @@ thead th { white-space: nowrap }
 tbody :is(th, td) { border-top: 1px solid var(--line) }
 tbody th { font-weight: 600 }
 tbody th { max-width: 22rem }
+tbody th a { overflow-wrap: anywhere }
 tbody th code { font-weight: 400; overflow-wrap: break-word }
 td > div { max-width: 34rem }
 .blank { color: var(--quiet) }
+summary { padding: 0.6rem 0; color: var(--busy); cursor: pointer }
+/* The reversed direction starts the scroll position at the end, where the newest lines are. */
+.output { display: flex; flex-direction: column-reverse; max-height: 70vh; overflow-y: auto }
 
 .timeline { display: grid; grid-template-columns: fit-content(30%) minmax(0, 1fr) auto; align-items: center; gap: 0 1rem }
 .timeline > svg { width: 100% }

@@ -123,7 +123,7 @@ test('works by keyboard alone, from signing in to a run and signing out', async 
   await page.keyboard.press('Tab')
   expect(await focused.textContent()).toBe('home')
   await enter('home')
-  await tabTo(/a new cluster/)
+  await tabTo(new RegExp((await h.forge.pullRequest(h.forge.repo, 1))!.title))
   await enter('Run of home')
   await tabTo(/Sign out/)
   await enter('Sign in')
@@ -150,6 +150,7 @@ test('the timeline of a running job updates in place and links to the pull reque
   expect(await page.getByRole('link', { name: order.commit.slice(0, 7) }).getAttribute('href')).toBe(
     `${webUrl}/commit/${order.commit}`,
   )
+  await page.getByText('All steps').click()
   await pullRequest.focus()
 
   await report({ kind: 'step-done', step: 'create-vm/w-3', outcome: 'applied', tookMs: 41_000 })
@@ -159,5 +160,6 @@ test('the timeline of a running job updates in place and links to the pull reque
   await report({ kind: 'finished', outcome: 'succeeded', notes: [] })
   await page.getByText('✔ done').waitFor()
   expect(await page.locator(':focus').textContent()).toBe(`pull request #${number}`)
+  expect(await page.locator('details').getAttribute('open')).toBe('')
   expect(await page.locator('body').getAttribute('data-refresh')).toBe('')
 })

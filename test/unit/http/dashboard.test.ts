@@ -259,6 +259,23 @@ test('shows an overdue backup in the list, on the cluster page and in a plan, bu
   expect(await ada.text(`/clusters/github/${h.forge.repo.id}/home`)).toMatch(/Backups.*Overdue.*0 3 \* \* \*/s)
 })
 
+test("marks a node that a waiting run destroys, and shows the pull request's title only to readers", async () => {
+  const h = await harness()
+  const spec = homeSpec(['w-1', 'w-2'])
+  const runner = await enrolled(h)
+  await merged(h, { spec })
+  await finishRun(h, runner, spec)
+  const number = await merged(h, { branch: 'drop-w-2', spec: homeSpec(['w-1']) })
+  const { title } = (await h.forge.pullRequest(h.forge.repo, number))!
+  const run = `/runs/${(await jobOf(h))!.order.id}`
+  const ada = visitor(h)
+  expect(await ada.text(run)).not.toContain(title)
+  await ada.signIn()
+  const rows = (await ada.text(`/clusters/github/${h.forge.repo.id}/home`)).split('<tr>')
+  expect(rows.filter((row) => row.includes('to be destroyed'))).toEqual([expect.stringContaining('>w-2<')])
+  for (const path of ['/runs', run]) expect(await ada.text(path)).toContain(title)
+})
+
 test('shows the nodes of an imported cluster, and does not ask for backups', async () => {
   const h = await harness()
   const runner = await enrolled(h)
