@@ -105,7 +105,7 @@ async function show(keys: Keystore, job: string | undefined, call: Call<LogsOpti
   if (job !== undefined && up !== call) return fromApp({ ...up, args: [job] })
   const journal = job === undefined ? [] : await journalEntries(keys, job)
   if (job === undefined || journal.length === 0) throw runNotFound(job)
-  for (const { at, step, kind } of journal) print(`${at} ${visible(step)}: ${KINDS[kind]}\n`)
+  for (const { at, step, kind } of journal) print(`${formatSecond(at)} ${visible(step)}: ${KINDS[kind]}\n`)
   json({ job, journal })
   return 0
 }

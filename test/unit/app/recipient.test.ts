@@ -35,8 +35,9 @@ test("proposes the cluster's recipient once, in a pull request that passes the c
   await h.hint({ kind: 'pull-changed', number: pull!.number })
   expect((await pullRequestOf(h, pull!.number))?.check.state).toBe('success')
 
-  h.forge.close(pull!.number)
-  h.forge.push('main', { 'README.md': 'later' })
+  // A user who removes the recipient is not asked again.
+  h.forge.merge(pull!.number)
+  h.forge.push('main', { '.sops.yaml': STARTER })
   await merged(h, { branch: 'more', spec: homeSpec(['w-1', 'w-9']).replace('engine: flux', '$&, secrets: { sops: true }') })
   await h.catchUp()
   expect(await h.forge.openPullRequests(h.forge.repo)).toEqual([])

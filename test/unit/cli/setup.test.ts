@@ -202,8 +202,9 @@ test('setup asks again for the address of GitHub Enterprise Server, and for host
   await using forge = await simGithub()
   await using other = await simGitlab()
   using place = await site(forge)
-  const credentials = (await forge.credentials()) as { readonly appId: string; readonly privateKey: string }
-  const environment = { SLIPWAY_GITHUB_PRIVATE_KEY: credentials.privateKey }
+  const credentials = await forge.credentials()
+  if (credentials.kind !== 'github') throw new Error('not GitHub')
+  const environment = { SLIPWAY_GITHUB_PRIVATE_KEY: credentials.privateKeyPem }
   const typed = typedAnswers([
     ['web address', retype(new URL(other.apiUrl).origin)],
     ['web address', retype(new URL(forge.apiUrl).origin)],
@@ -213,7 +214,7 @@ test('setup asks again for the address of GitHub Enterprise Server, and for host
     ['Which hosts', '\u0003'],
   ])
   const flags = `--mode up --forge github --deploy-keys automatic --maintainers one --known-hosts .git/known_hosts`
-  const argv = ['setup', ...flags.split(' '), '--github-app-id', credentials.appId]
+  const argv = ['setup', ...flags.split(' '), '--github-app-id', String(credentials.appId)]
   await slipway(place.folder, argv, { answers: [], environment })
   expect(typed.unasked, typed.screen()).toEqual([])
   expect(place.git('config', '--get-regexp', 'hostkey')).toContain('ssh-ed25519')
