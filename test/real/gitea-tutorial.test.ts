@@ -138,6 +138,10 @@ slipway config set home gitops.interval 3s`)
     expect(nodes).toMatch(new RegExp(`^${name} +Ready .*Debian GNU/Linux 13`, 'm'))
   expect(await kubectl('-n flux-system get deployment notification-controller')).toContain('1/1')
   await shell(inspect)
+  await vi.waitFor(async () => {
+    expect(await api('GET', `${REPOSITORY}/pulls/2`)).toMatchObject({ title: 'Add the age key of home to .sops.yaml' })
+    await api('POST', `${REPOSITORY}/pulls/2/merge`, { Do: 'merge' })
+  }, WAIT)
 
   // Rotate the deploy key
   const deployKeys = async () =>
