@@ -3,6 +3,7 @@ import { dirname } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import * as z from 'zod'
 import type { Keystore } from './keystore.ts'
+import { formatSecond } from '../../src/core/model/backup-state.ts'
 
 const Holder = z.object({ pid: z.number(), since: z.string() })
 
@@ -38,11 +39,11 @@ export function lockFile(
   }
 }
 
-/** ` (process 4711, since 2026-11-21T12:00:00.000Z)`, or an empty string if the lock's holder is not recorded. */
+/** ` (process 4711, since 2026-11-21 12:00:00 UTC)`, or an empty string if the lock's holder is not recorded. */
 export function holderText(keys: Keystore, name: string): string {
   try {
     const { pid, since } = Holder.parse(JSON.parse(keys.read(`${name}.json`) ?? ''))
-    return ` (process ${pid}, since ${since})`
+    return ` (process ${pid}, since ${formatSecond(since)})`
   } catch {
     return ''
   }

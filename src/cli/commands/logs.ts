@@ -17,7 +17,7 @@ import type { Call } from '../call.ts'
 import type { CommandSpec } from '../command.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { table } from '../output/table.ts'
-import { formatSecond } from '../../core/model/backup-state.ts'
+import { formatSecond, formatLog } from '../../core/model/backup-state.ts'
 
 interface LogsOptions extends AdminOptions {
   readonly list?: boolean
@@ -129,7 +129,7 @@ async function fromApp({ options, terminal, args, print, json }: Call<LogsOption
     })
   const { log } = await callAdmin({ options, terminal }, 'read-log', { job })
   if (log === null) throw runNotFound(job)
-  print(visible(log))
+  print(visible(formatLog(log)))
   json({ job, log })
   return 0
 }

@@ -69,6 +69,11 @@ export function formatSecond(instant: Instant): string {
   return `${instant.slice(0, 10)} ${instant.slice(11, 19)} UTC`
 }
 
+/** A run's stored output, with the timestamp of each line as {@link formatSecond} writes it. */
+export function formatLog(text: string): string {
+  return text.replaceAll(/^\d{4}-\d\d-\d\dT[\d:.]{12}Z(?= )/gm, formatSecond)
+}
+
 /** `2026-11-21 12:00 UTC` */
 export function formatMinute(instant: Instant): string {
   return `${instant.slice(0, 10)} ${instant.slice(11, 16)} UTC`

@@ -25,6 +25,7 @@ import {
   table,
 } from './widgets.ts'
 import { runTitle } from '../../app/dashboard/runs.ts'
+import { formatLog } from '../../core/model/backup-state.ts'
 
 /** Job IDs have at least 120 random bits, so only readers of the pull request know the link. */
 const ID = /^[A-Za-z0-9_-]{16,100}$/
@@ -84,7 +85,7 @@ export async function runPage(app: App, id: string, viewer: Viewer | undefined):
       ${hasSteps && steps(plan, progress)}
       ${section(
         'Output',
-        html`${output === '' ? html`<p class="card quiet">No output.</p>` : html`<div class="card output" role="region" aria-label="Output" tabindex="0"><pre>${output}</pre></div>`}
+        html`${output === '' ? html`<p class="card quiet">No output.</p>` : html`<div class="card output" role="region" aria-label="Output" tabindex="0"><pre>${formatLog(output)}</pre></div>`}
         ${log.dropped > 0 && html`<p>${log.dropped} characters were omitted from the middle.</p>`}`,
       )}`,
   )

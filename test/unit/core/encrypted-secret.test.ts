@@ -40,7 +40,7 @@ describe('credentials that components declare', () => {
       return missingCredentialWarnings({ name: 'home', gitops }, [dns], [])
     }
     expect(words(true)).toMatch(
-      /cannot start; once `\.sops\.yaml` has the recipient .*, run `slipway secrets new home` to create and encrypt it$/,
+      /cannot start; once `\.sops\.yaml` has the cluster's age key.*, run `slipway secrets new home` to create and encrypt it$/,
     )
     expect(words(false)).toMatch(
       /cannot start; set `gitops\.secrets\.sops` to true and merge that first, .* then run `slipway secrets/,
