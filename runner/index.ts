@@ -52,4 +52,10 @@ export { providers, proxmoxSetup } from './providers/index.ts'
 export { clusterDirectory, siteKey } from './state/file-keys.ts'
 export { fileKeystore, type Keystore } from './state/keystore.ts'
 export { storedRunIds, readRun } from './state/run-log.ts'
-export { enrolledFor, LOCAL_REPOSITORY, noCredentials, repositoriesOf, storedRecipient } from './state/stored-clusters.ts'
+export {
+  enrolledFor,
+  LOCAL_REPOSITORY,
+  noCredentials,
+  repositoriesOf,
+  storedRecipient,
+} from './state/stored-clusters.ts'

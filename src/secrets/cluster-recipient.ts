@@ -60,7 +60,13 @@ function configsAbove(path: string): readonly string[] {
     .map((directory) => (directory === '' ? '.sops.yaml' : `${directory}/.sops.yaml`))
 }
 
-function editConfig(path: string, text: string, sample: string, cluster: string, recipient: string): string | undefined {
+function editConfig(
+  path: string,
+  text: string,
+  sample: string,
+  cluster: string,
+  recipient: string,
+): string | undefined {
   const base = path.slice(0, -'.sops.yaml'.length)
   const rules = rulesOf(text) ?? []
   const index = rules.findIndex((one) => one.matches(sample.slice(base.length)))
@@ -101,7 +107,9 @@ function insertRule(text: string, index: number, rule: CreationRule): string | u
     ...rule.keyGroups.flat().map((recipient) => `        - ${recipient}`),
   ]
   const newline = text.includes('\r\n') ? '\r\n' : '\n'
-  return text.slice(0, dash.index) + lines.map((line) => `${dash[1]}${line}${newline}`).join('') + text.slice(dash.index)
+  return (
+    text.slice(0, dash.index) + lines.map((line) => `${dash[1]}${line}${newline}`).join('') + text.slice(dash.index)
+  )
 }
 
 /** An anchor can carry an edit into other rules, so the result is read again. */

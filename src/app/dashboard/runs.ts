@@ -1,5 +1,11 @@
 import type { App } from '../app.ts'
-import { type JobDocument, keys, type PullRequestDocument, type RepositoryDocument, type RunIndexDocument } from '../state/documents.ts'
+import {
+  type JobDocument,
+  keys,
+  type PullRequestDocument,
+  type RepositoryDocument,
+  type RunIndexDocument,
+} from '../state/documents.ts'
 import { isInvalidDocument } from '../state/validated-store.ts'
 import { findDocuments, firstPage, type Page, type PageRequest } from './paging.ts'
 

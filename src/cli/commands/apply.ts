@@ -122,10 +122,15 @@ export const apply: CommandSpec<ApplyOptions> = {
         volumeChanged: (text) => call.printError(`· ${visible(text)}\n`),
       },
     )
-    const recipient = result.outcome === 'succeeded' ? await storedRecipient(fileKeystore(config.state), spec) : undefined
+    const recipient =
+      result.outcome === 'succeeded' ? await storedRecipient(fileKeystore(config.state), spec) : undefined
     if (recipient !== undefined) listRecipient(call, copy.root, spec, recipient)
     // The cluster now has these keys, so later commands must plan with them.
-    if (result.outcome === 'succeeded' && globals.knownHosts !== undefined && forgeAt(copy.origin?.host ?? '') === undefined)
+    if (
+      result.outcome === 'succeeded' &&
+      globals.knownHosts !== undefined &&
+      forgeAt(copy.origin?.host ?? '') === undefined
+    )
       await rememberHostKeys(copy.root, copy.repository.knownHosts).catch(() => undefined)
     return report(spec.name, result, call)
   },

@@ -35,7 +35,11 @@ export const kubeconfig: CommandSpec<{ readonly output?: string; readonly force?
       const { root } = await findRepositoryRoot(resolveWorkingDirectory(globals, terminal))
       const text = await storedKubeconfig(await requireRunnerConfig(root, globals, terminal), cluster, root)
       if (options.merge === true) {
-        const file = resolvePath(options.output ?? defaultKubeconfig(terminal), terminal.cwd, terminal.environment['HOME'])
+        const file = resolvePath(
+          options.output ?? defaultKubeconfig(terminal),
+          terminal.cwd,
+          terminal.environment['HOME'],
+        )
         const existing = existsSync(file) ? readFileSync(file) : undefined
         const { text: merged, context } = mergeKubeconfig(existing?.toString() ?? '', file, text, cluster)
         mkdirSync(dirname(file), { recursive: true, mode: 0o700 })

@@ -82,7 +82,12 @@ async function list(keys: Keystore, { print, json }: Call<LogsOptions>): Promise
     print(
       table([
         ['run', 'cluster', 'steps', 'result'],
-        ...runs.map(({ job, cluster = '', steps, ended }) => [job, cluster, String(steps), ended === 'stopped' ? 'failed' : ended]),
+        ...runs.map(({ job, cluster = '', steps, ended }) => [
+          job,
+          cluster,
+          String(steps),
+          ended === 'stopped' ? 'failed' : ended,
+        ]),
       ]),
     )
   json({ runs: runs.map(({ job, cluster, startedAt, steps }) => ({ job, cluster, startedAt, steps })) })

@@ -38,7 +38,8 @@ export async function completeWords(
   else if (/^[<[]cluster\b/.test(expected) && option === undefined)
     candidates = (await names.clusters()).map((name) => [name, 'cluster'])
   // Some options take a comma-separated list.
-  else if (/^[<[]machines?\b/.test(expected)) candidates = await machines(current.slice(0, current.lastIndexOf(',') + 1))
+  else if (/^[<[]machines?\b/.test(expected))
+    candidates = await machines(current.slice(0, current.lastIndexOf(',') + 1))
   else candidates = expected === '<key>' && current.startsWith('machines.') ? await machines('machines.') : []
   return candidates.filter(([word]) => word.startsWith(current))
 }

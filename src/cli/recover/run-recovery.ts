@@ -109,7 +109,8 @@ async function readBackup({ options, args, globals, terminal }: Call<RecoverOpti
     args.length === 0 ? [] : await readClusters(await openWorkspace(globals, terminal), args.slice(0, 1))
   // An imported cluster has no backups, and a new runner needs only its kubeconfig.
   if (requested?.spec !== undefined) builtSpec(requested.spec)
-  const file = options.from === undefined ? undefined : resolvePath(options.from, terminal.cwd, terminal.environment['HOME'])
+  const file =
+    options.from === undefined ? undefined : resolvePath(options.from, terminal.cwd, terminal.environment['HOME'])
   if (file === undefined || statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
     throw new Problem({
       code: 'cli.argument',

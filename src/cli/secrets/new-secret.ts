@@ -126,7 +126,10 @@ export async function newSecret(call: Call<NewFlags>): Promise<number> {
       `No component of ${spec.name} is missing a credential. To create your own Secret, pass a name and --ask KEY.\n`,
     )
   // The key of the user's own engine is often also their personal one.
-  else if (existing === undefined && (own === undefined ? await hasOnlyPersonalKeys(recipients, spec, keys) : !recipients.has(own))) {
+  else if (
+    existing === undefined &&
+    (own === undefined ? await hasOnlyPersonalKeys(recipients, spec, keys) : !recipients.has(own))
+  ) {
     const apps = shellQuote(relative(workingDirectory(call), join(root, directory)) || '.')
     print(
       `\n! ${spec.name} cannot decrypt this yet: its age key is not among the recipients in .sops.yaml.\n` +

@@ -58,7 +58,11 @@ export interface Dialog {
 /** The width of the line and the symbols on the left. */
 const GUTTER_COLUMNS = 3
 
-export function openDialog({ terminal, globals, print, printError }: Call<unknown>, title: string, saved: SavedAnswers = savedAnswers()): Dialog {
+export function openDialog(
+  { terminal, globals, print, printError }: Call<unknown>,
+  title: string,
+  saved: SavedAnswers = savedAnswers(),
+): Dialog {
   const interactive = terminal.interactive && !globals.json
   // With --json, standard output is reserved for the result.
   const write = globals.json ? printError : print
@@ -66,7 +70,11 @@ export function openDialog({ terminal, globals, print, printError }: Call<unknow
   const typed = new Map<string, { readonly flag: string; readonly answer: string }>()
   /** The flag of every question that a prompt or `typed` has answered, in order. */
   const asked: string[] = []
-  const ask = async ({ message, flag }: Question, validate: Validate, prompt: () => Promise<string>): Promise<string> => {
+  const ask = async (
+    { message, flag }: Question,
+    validate: Validate,
+    prompt: () => Promise<string>,
+  ): Promise<string> => {
     const kept = typed.get(message)?.answer
     const answer = kept !== undefined && validate(kept) === undefined ? kept : await prompt()
     typed.set(message, { flag, answer })

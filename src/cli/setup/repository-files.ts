@@ -149,7 +149,7 @@ async function chooseMachines(
     })
   const { name, connection } = known ?? {
     name: STARTER.connection,
-    connection: connections[STARTER.connection] ?? await connectProxmox(call, dialog, keys, STARTER.connection),
+    connection: connections[STARTER.connection] ?? (await connectProxmox(call, dialog, keys, STARTER.connection)),
   }
   connections[name] = connection
   return proposeProxmoxCluster(options, dialog, { name, connection, proxy: runner?.proxy ?? options.proxy }, others)

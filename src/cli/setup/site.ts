@@ -40,7 +40,9 @@ export async function openSite({ options, globals, terminal }: Call<SetupOptions
   const { root, origin } = copy
   if (origin === undefined) throw noOrigin(root, copy)
   const runnerFile =
-    globals.config === undefined ? writablePath(root, 'runner.yaml') : resolvePath(globals.config, terminal.cwd, terminal.environment['HOME'])
+    globals.config === undefined
+      ? writablePath(root, 'runner.yaml')
+      : resolvePath(globals.config, terminal.cwd, terminal.environment['HOME'])
   const runner =
     globals.config === undefined || existsSync(runnerFile) ? await findRunnerConfig(root, globals, terminal) : undefined
   const keys = fileKeystore(runner?.state ?? writablePath(resolve(runnerFile, '..'), '.slipway'))

@@ -47,7 +47,10 @@ export const NO_ORIGIN: Repository = { sshUrl: 'ssh://git@origin.invalid/not/yet
 
 /** @param at - A commit, branch or tag to read instead of the working tree. */
 export async function openWorkspace(globals: Globals, terminal: Terminal, at?: string): Promise<Workspace> {
-  const knownHosts = globals.knownHosts === undefined ? undefined : resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME'])
+  const knownHosts =
+    globals.knownHosts === undefined
+      ? undefined
+      : resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME'])
   const copy = await openWorkingCopy(resolveWorkingDirectory(globals, terminal), knownHosts)
   if (at === undefined)
     return {

@@ -24,7 +24,8 @@ export function factsSource(
   terminal: Terminal,
 ): FactsSource {
   if (requested === 'none') return { from: 'none' }
-  if (requested !== undefined && requested !== 'live') return { from: 'file', file: resolvePath(requested, terminal.cwd, terminal.environment['HOME']) }
+  if (requested !== undefined && requested !== 'live')
+    return { from: 'file', file: resolvePath(requested, terminal.cwd, terminal.environment['HOME']) }
   if (config !== undefined) return { from: 'live', config }
   if (requested === undefined)
     return {

@@ -21,7 +21,8 @@ export async function findRunnerConfig(
   globals: Globals,
   terminal: Terminal,
 ): Promise<RunnerConfig | undefined> {
-  if (globals.config !== undefined) return loadConfig(resolvePath(globals.config, terminal.cwd, terminal.environment['HOME']))
+  if (globals.config !== undefined)
+    return loadConfig(resolvePath(globals.config, terminal.cwd, terminal.environment['HOME']))
   const names = readdirSync(root)
   const { file, problem } = pickFile(RUNNER_FILE, new Map(names.map((name) => [name, ''])))
   if (problem !== undefined) throw new Problem(problem)

@@ -96,7 +96,11 @@ function steps(plan: StoredPlan, progress: Progress): Markup {
   const list = (listed: StoredPlan['steps']): Markup =>
     table(
       ['Step', 'Change', 'Status'],
-      listed.map(({ id, summary }) => [html`<code>${id}</code>`, summary, mark(statuses.get(id) ?? ['quiet', 'pending'])]),
+      listed.map(({ id, summary }) => [
+        html`<code>${id}</code>`,
+        summary,
+        mark(statuses.get(id) ?? ['quiet', 'pending']),
+      ]),
     )
   const title = count(plan.steps.length, 'step')
   if (plan.steps.length <= UNFOLDED_STEPS) return section(title, list(plan.steps))

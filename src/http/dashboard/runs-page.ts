@@ -23,7 +23,8 @@ export function runsTable(runs: readonly RunView[], now: number): Markup {
     const { order } = job
     const summary = plan === undefined ? 'no plan' : headline(plan)
     return [
-      html`<a href="/runs/${order.id}">${title ?? summary}</a>${title !== undefined && html`<small>${summary}</small>`}`,
+      html`<a href="/runs/${order.id}">${title ?? summary}</a
+        >${title !== undefined && html`<small>${summary}</small>`}`,
       html`${badge(RUN_STATES[job.state])} ${progressBar(job)}`,
       where,
       html`${pullRequestLink(repository, repository, order)}<small>${commitLink(repository, order.commit)}</small>`,

@@ -256,7 +256,11 @@ describe('slipway apply without the app', () => {
 
   test("stores the forge's host keys, and requires them instead of reporting a difference or replacing a key", async () => {
     expect(await slipway(repository.folder, ['status'])).toMatchObject({ status: 0 })
-    repository.git('config', '--unset-all', repository.git('config', '--name-only', '--get-regexp', 'hostkey').split('\n')[0]!)
+    repository.git(
+      'config',
+      '--unset-all',
+      repository.git('config', '--name-only', '--get-regexp', 'hostkey').split('\n')[0]!,
+    )
     for (const command of ['plan', 'status', 'keys rotate home --secrets']) {
       const { status, out, err } = await slipway(repository.folder, command.split(' '))
       expect(out + err).toContain('--known-hosts FILE')

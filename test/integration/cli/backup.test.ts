@@ -9,6 +9,8 @@ import { type SimWorld, simWorld } from '../../../sim/lan-world/world.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { slipway, temporaryRepository } from '../../unit/cli/console.ts'
+import { starterSops } from '../../../templates/starters/repository.ts'
+import type { Facts } from '../../../src/core/model/facts.ts'
 
 const REPOSITORY = 'ada/homelab'
 
@@ -50,6 +52,7 @@ describe.each(CLUSTERS)(
       writeFileSync(join(folder, 'tailnet-key'), world.hosts.tailnet.newKey(), { mode: 0o600 })
       writeFileSync(join(folder, 'runner.yaml'), runnerYaml(), { mode: 0o600 })
       writeFileSync(join(folder, 'recovery.agekey'), `# made by age-keygen\n${recovery.identity}\n`, { mode: 0o600 })
+      writeFileSync(join(folder, '.sops.yaml'), starterSops('home', [recovery.recipient]))
       await slipway(folder, ['render'])
       const files = [...walk(join(folder, 'clusters'))].map((path) => path.slice(folder.length + 1))
       await forge.commit(REPOSITORY, {
@@ -108,6 +111,15 @@ describe.each(CLUSTERS)(
           steps: 'all',
         },
       })
+
+    test('a new cluster is a recipient in .sops.yaml, and its first backup is not overdue', async () => {
+      const { json } = await run(['status', '--json'])
+      const [{ facts, backup }] = json[0]!['clusters'] as [{ readonly facts: Facts; readonly backup: object }]
+      expect(backup).toMatchObject({ overdue: false })
+      const config = join(repository.folder, '.sops.yaml')
+      expect(readFileSync(config, 'utf8')).toContain(`- ${facts.gitops?.recipient}\n`)
+      rmSync(config)
+    })
 
     test('takes and lists a backup that only the recipient can decrypt', async () => {
       const spec = join(repository.folder, 'clusters/home/cluster.yaml')

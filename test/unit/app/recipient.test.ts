@@ -38,7 +38,10 @@ test("proposes the cluster's recipient once, in a pull request that passes the c
   // A user who removes the recipient is not asked again.
   h.forge.merge(pull!.number)
   h.forge.push('main', { '.sops.yaml': STARTER })
-  await merged(h, { branch: 'more', spec: homeSpec(['w-1', 'w-9']).replace('engine: flux', '$&, secrets: { sops: true }') })
+  await merged(h, {
+    branch: 'more',
+    spec: homeSpec(['w-1', 'w-9']).replace('engine: flux', '$&, secrets: { sops: true }'),
+  })
   await h.catchUp()
   expect(await h.forge.openPullRequests(h.forge.repo)).toEqual([])
 })
@@ -50,7 +53,10 @@ test.each([
   ['a shared list', `creation_rules:\n  - path_regex: ^clusters/home/\n    age: &us [${ADA}]\n  - age: *us\n`],
 ])('with %s, the cluster gets access to its own files only', async (_, text) => {
   const [before, after] = [parseConfigFile('.sops.yaml', text), parseConfigFile('.sops.yaml', (await proposed(text))!)]
-  expect(findRule(after, SECRET)).toMatchObject({ keyGroups: [[ADA, HOME]], selection: findRule(before, SECRET)!.selection })
+  expect(findRule(after, SECRET)).toMatchObject({
+    keyGroups: [[ADA, HOME]],
+    selection: findRule(before, SECRET)!.selection,
+  })
   expect(findRule(after, 'clusters/edge/apps/db.sops.yaml')?.keyGroups).toEqual([[ADA]])
 })
 

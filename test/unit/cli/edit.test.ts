@@ -94,7 +94,11 @@ describe('config', () => {
   test('get reads a machine in a range', async () => {
     const { run } = repository()
     const get = async (key: string) => (await run('config', 'get', 'home', `machines.w-2${key}`)).out
-    expect([await get('.id'), await get('.address'), await get('.role')]).toEqual(['412\n', '10.4.0.22/24\n', 'worker\n'])
+    expect([await get('.id'), await get('.address'), await get('.role')]).toEqual([
+      '412\n',
+      '10.4.0.22/24\n',
+      'worker\n',
+    ])
     expect(await get('')).toContain('name: w-2\n')
   })
 

@@ -147,7 +147,7 @@ describe('the writer lock', () => {
 
   test('names the holder to a second process and raises the fence with every lock', () => {
     const first = lockWriter(keys, 'home', noon)
-    expect(() => lockWriter(keys, 'home', later)).toThrow(`process ${process.pid}, since 2026-11-21T12:00:00.000Z`)
+    expect(() => lockWriter(keys, 'home', later)).toThrow(`process ${process.pid}, since 2026-11-21 12:00:00 UTC`)
     using other = lockWriter(keys, 'lab', noon)
     expect(other.fence).toBe(first.fence)
     first[Symbol.dispose]()

@@ -171,7 +171,7 @@ test('setup asks again for each wrong answer, and for no other', async () => {
   ])
   const options = { answers: [], environment: { HOME: place.path('.git') } }
   const { status, out, err } = await slipway(place.folder, ['setup', '--forge', 'gitlab'], options)
-  expect([typed.unasked, err, status], typed.screen()).toEqual([[], '', 0])
+  expect([typed.unasked, err, status]).toEqual([[], '', 0])
   expect(typed.screen()).toContain('does not respond like GitLab')
   expect(out.split('Token:')).toHaveLength(place.read('.slipway/prepare-proxmox.sh').split('Token:').length)
   expect(typed.screen() + out).not.toContain(token)
@@ -216,7 +216,7 @@ test('setup asks again for the address of GitHub Enterprise Server, and for host
   const flags = `--mode up --forge github --deploy-keys automatic --maintainers one --known-hosts .git/known_hosts`
   const argv = ['setup', ...flags.split(' '), '--github-app-id', String(credentials.appId)]
   await slipway(place.folder, argv, { answers: [], environment })
-  expect(typed.unasked, typed.screen()).toEqual([])
+  expect(typed.unasked).toEqual([])
   expect(place.git('config', '--get-regexp', 'hostkey')).toContain('ssh-ed25519')
 })
 

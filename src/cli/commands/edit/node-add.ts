@@ -68,7 +68,10 @@ function hostFields({ options, globals, terminal }: Call<AddOptions>, target: st
   if (vmOption !== undefined)
     throw badOption(`--${vmOption} is for a VM, but --host adds an existing host`, `Remove --${vmOption}.`)
   const [, user, host = target, port] = /^(?:([^@]+)@)?([^:]+)(?::(\d+))?$/.exec(target) ?? []
-  const file = globals.knownHosts === undefined ? undefined : resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME'])
+  const file =
+    globals.knownHosts === undefined
+      ? undefined
+      : resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME'])
   return { host, user, port: numeric(port), hostKey: options.hostKey ?? knownHostKey(host, file, Number(port ?? 22)) }
 }
 

@@ -50,7 +50,11 @@ export const volumesRestore: CommandSpec<{ readonly to?: string; readonly yes?: 
           async confirmNamespace(namespace) {
             print(`The namespace ${namespace} does not exist.\n`)
             if (options.yes === true) return true
-            assertCanPrompt(call, 'volume.not-confirmed', 'Check the spelling of --to, or pass --yes to create the namespace.')
+            assertCanPrompt(
+              call,
+              'volume.not-confirmed',
+              'Check the spelling of --to, or pass --yes to create the namespace.',
+            )
             return confirm(terminal, 'Create it?')
           },
           progress: (text) => print(`◐ ${visible(text)}\n`),

@@ -35,7 +35,7 @@ export async function assertServer({ choice, protectedPath, asksForCa }: ForgeSe
     throw new Problem({
       code: 'setup.other-server',
       what: `${url} does not respond like ${choice} (HTTP ${result.status} for ${protectedPath})`,
-      remedy: "Check the kind of server, and give the address of its start page. --forge-url skips this check.",
+      remedy: 'Check the kind of server, and give the address of its start page. --forge-url skips this check.',
       retry: 'never',
     })
   }

@@ -130,8 +130,7 @@ export function defaultKubeconfig({ KUBECONFIG, HOME }: Call<unknown>['terminal'
 
 function kubeconfigPath({ options, terminal: { cwd, environment } }: Call<ImportOptions>): string {
   const given = options.kubeconfig ?? defaultKubeconfig(environment)
-  if (given !== undefined)
-    return resolvePath(given, cwd, environment['HOME'])
+  if (given !== undefined) return resolvePath(given, cwd, environment['HOME'])
   throw new Problem({
     code: 'cli.option',
     what: 'KUBECONFIG does not name exactly one file',

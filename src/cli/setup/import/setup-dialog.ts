@@ -29,16 +29,16 @@ export async function importIntoSetup(
   const connection = resumed && runner?.connections[resumed.imported.connection]
   const stored = connection?.kind === 'kubeconfig' ? connection : undefined
   const askAndImport = async (): Promise<Imported> => {
-  const kubeconfig = await dialog.text({
-    message: 'Which kubeconfig should the runner use? Slipway only reads the cluster for now.',
-    flag: '--kubeconfig',
-    given: call.options.kubeconfig ?? stored?.file,
-    initial: defaultKubeconfig(call.terminal.environment),
-    validate: (text) => (text === '' ? 'must be the path of a file' : undefined),
-  })
-  const options = { ...(stored?.context && { context: stored.context }), ...call.options, kubeconfig }
-  const args = resumed === undefined ? call.args : [resumed.name]
-  return importCluster({ ...call, options, args }, context, workspace, publicUrl)
+    const kubeconfig = await dialog.text({
+      message: 'Which kubeconfig should the runner use? Slipway only reads the cluster for now.',
+      flag: '--kubeconfig',
+      given: call.options.kubeconfig ?? stored?.file,
+      initial: defaultKubeconfig(call.terminal.environment),
+      validate: (text) => (text === '' ? 'must be the path of a file' : undefined),
+    })
+    const options = { ...(stored?.context && { context: stored.context }), ...call.options, kubeconfig }
+    const args = resumed === undefined ? call.args : [resumed.name]
+    return importCluster({ ...call, options, args }, context, workspace, publicUrl)
   }
   // Another kubeconfig does not help with a problem in the repository or on the command line.
   const imported = await dialog.untilAccepted(askAndImport, ({ code }) =>
