@@ -19,6 +19,9 @@ import {
   type EventsRequest,
   type PollRequest,
   type RotationReport,
+  type UpdatesLeaseRequest,
+  UpdatesLeaseResponse,
+  type UpdatesReport,
 } from '../../src/core/model/wire.ts'
 import type { Facts } from '../../src/core/model/facts.ts'
 import { signerFrom, verifySignature } from '../../src/secrets/signing.ts'
@@ -44,6 +47,9 @@ export interface AppClient {
   removeDeployKey(request: DeployKeyRemoval): Promise<DeployKeyOutcome>
   /** Reports the result of a rotation action. */
   rotation(report: RotationReport): Promise<void>
+  /** Returns the lease's fence, or why the app refuses it. */
+  leaseForUpdates(request: UpdatesLeaseRequest): Promise<number | Problem>
+  reportUpdates(report: UpdatesReport): Promise<void>
 }
 
 /** Carries a request to the app: `fetch`, or the app's own handler if both run in one process. */
@@ -119,6 +125,11 @@ export async function appClient(
     registerDeployKey: (request) => call('/runner/v1/deploy-keys', request, DeployKeyResponse),
     removeDeployKey: (request) => call('/runner/v1/deploy-keys/remove', request, DeployKeyRemovalResponse),
     rotation: async (report) => void (await call('/runner/v1/rotations', report, z.unknown())),
+    async leaseForUpdates(request) {
+      const response = await call('/runner/v1/updates/lease', request, UpdatesLeaseResponse)
+      return 'fence' in response ? response.fence : new Problem(clean(response.problem))
+    },
+    reportUpdates: async (report) => void (await call('/runner/v1/updates', report, z.unknown())),
   }
 }
 

@@ -5,7 +5,6 @@ import type { RunEventBody } from '../../src/core/model/run-event.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import {
   WIRE,
-  type PollResponse,
   type RotationResult,
   type SignedJob,
   type SignedRotation,
@@ -36,6 +35,7 @@ import { emergencyStop, watchEmergencyStop } from '../state/emergency-stop.ts'
 import { executePlan } from '../workflows/apply/execute-plan.ts'
 import type { LanAccess } from '../workflows/lan-access.ts'
 import type { StoredCluster } from '../workflows/volumes.ts'
+import { updateTimer } from './unattended/timer.ts'
 import { type ConfigState, reportedConfig } from './config-watcher.ts'
 
 /** The poll interval while the app is unreachable. It limits load, yet notices recovery within a minute. */
@@ -79,6 +79,7 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
     clock,
     log,
   })
+  const performUpdates = updateTimer<Lan>(clock.now())
   let lastNote: string | undefined
   let jobRetryMs = RETRY_MS
   while (!signal.aborted) {
@@ -86,7 +87,16 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
     try {
       const { error: configError, ...reloaded } = (await runner.reload?.()) ?? { error: undefined }
       agent = { ...agent, ...reloaded }
-      const stopped = emergencyStop(agent.keys) !== undefined || configError !== undefined
+      const isStopped = (): boolean => emergencyStop(agent.keys) !== undefined || configError !== undefined
+      // This precedes the poll, so that an interrupted update is dealt with before any job. The app lets a queued job go first.
+      const mirror = (repository: string): GitMirror => mirrorOf(agent, repository)
+      const abortBackup = (): Promise<void> => backups.abort()
+      const updated = isStopped() ? [] : await performUpdates({ ...agent, mirror, abortBackup, signal }).catch((error: unknown) => {
+        log.warn('cannot list the clusters whose updates to check', { error: redact(String(error)) })
+        return []
+      })
+      if (signal.aborted) break
+      const stopped = isStopped()
       const response = await client.poll({
         wire: WIRE,
         version: agent.version,
@@ -121,7 +131,7 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
         if (response.rotation !== undefined) await performRotation(agent, response.rotation, signal)
       } finally {
         // Upload last: a rotation request expires in minutes, and probing unreachable clusters can take longer.
-        await uploadRequestedFacts(agent, response)
+        await uploadRequestedFacts(agent, [...response.factsWanted, ...updated])
       }
     } catch (error) {
       log.warn(error instanceof Problem ? error.what : 'poll failed', { error: redact(String(error)) })
@@ -144,8 +154,8 @@ async function backUp<Lan>(
 }
 
 /** Gathers and uploads the facts that are requested or outdated. A failure for one cluster does not affect the others. */
-async function uploadRequestedFacts<Lan>(agent: Agent<Lan>, response: PollResponse): Promise<void> {
-  const wanted = [...response.factsWanted, ...(agent.outdatedFacts?.() ?? [])]
+async function uploadRequestedFacts<Lan>(agent: Agent<Lan>, clusters: readonly StoredCluster[]): Promise<void> {
+  const wanted = [...clusters, ...(agent.outdatedFacts?.() ?? [])]
   for (const requested of new Map(wanted.map((one) => [`${one.repository}/${one.cluster}`, one])).values()) {
     try {
       const mirror = mirrorOf(agent, requested.repository)

@@ -23,6 +23,8 @@ const CACHED_ANCESTRY_CHECKS = 64
 export interface GitMirror {
   /** Fetches the branch and returns its tip. */
   fetch(): Promise<string>
+  /** What `fetch` last returned in this process. */
+  lastTip(): string | undefined
   /** Whether `ancestor` is in the history of `commit`. */
   isAncestor(ancestor: string, commit: string): Promise<boolean>
   /**
@@ -79,7 +81,9 @@ export function gitMirror(directory: string, repository: Repository, keyFile: st
   }
   const ancestry = lruCache<boolean>(CACHED_ANCESTRY_CHECKS)
   const files = lruCache<string | undefined>(CACHED_FILES)
+  let lastTip: string | undefined
   return {
+    lastTip: () => lastTip,
     async fetch() {
       await serialized(() =>
         fetchBranch().catch((error: unknown) => {
@@ -90,6 +94,7 @@ export function gitMirror(directory: string, repository: Repository, keyFile: st
       const tip = fetchedTip(bare) ?? (await git(['rev-parse', '--verify', branch])).toString().trim()
       // The tip exists, so it is its own ancestor.
       await ancestry(`${tip} ${tip}`, async () => true)
+      lastTip = tip
       return tip
     },
     isAncestor: async (ancestor, commit) =>

@@ -12,6 +12,7 @@ import { systemClock } from '../clients/system-clock.ts'
 import type { RunnerConfig } from '../config.ts'
 import { fileJournal, type Journal } from '../executor/journal.ts'
 import { gatherFacts } from '../facts/gather.ts'
+import { type HostProbe, probeHost } from '../host/probe-host.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import type { Keystore } from '../state/keystore.ts'
 import { rotate, type RotationContext } from './rotate/rotate.ts'
@@ -27,6 +28,8 @@ export interface LanAccess<Lan> {
     readonly removeDeployKey?: (fingerprint: string) => Promise<DeployKeyOutcome>
   }): Promise<Lan & AsyncDisposable>
   gather(spec: ClusterSpec, lan: Lan): Promise<Facts>
+  /** Inspects a machine before or after an unattended update. */
+  probe(machine: string, lan: Lan): Promise<HostProbe>
   /** Performs one action of a key rotation. */
   rotate(request: RotationTaskRequest, context: RotationContext, lan: Lan): Promise<RotationResult>
   /** When this runner's latest backup of a cluster was taken. */
@@ -43,6 +46,7 @@ export function lanAccess(config: RunnerConfig, keys: Keystore): LanAccess<Lan> 
   return {
     open: (input) => openLan(config, keys, input),
     gather: (spec, lan) => gatherFacts(spec, lan, archive.last(lan.repository, spec.name)),
+    probe: probeHost,
     rotate,
     newestBackup: (repository, cluster) => fileBackups(keys, repository, cluster).newest(systemClock.now())?.takenAt,
     async backUp(lan, warn, signal) {

@@ -98,6 +98,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   import: "Write a cluster file for a running cluster, or from another tool's configuration",
   export: "Convert a cluster file to another tool's configuration",
   backup: 'Create, inspect and restore encrypted cluster backups',
+  updates: 'Resume unattended updates',
   volumes: 'List, restore and purge the volumes of deleted claims',
   runner: 'Manage runners, the agents that apply plans on your network',
   service: 'Run Slipway as a systemd service',

@@ -11,6 +11,8 @@ import { removeDeployKey } from '../app/runner-api/remove-deploy-key.ts'
 import { registerDeployKey } from '../app/runner-api/register-deploy-key.ts'
 import { uploadFacts } from '../app/runner-api/upload-facts.ts'
 import { verifyRequest } from '../app/runner-api/verify-request.ts'
+import { leaseForUpdates } from '../app/runner-api/lease-for-updates.ts'
+import { recordUpdatesReport } from '../app/runner-api/record-updates.ts'
 import type { Facts } from '../core/model/facts.ts'
 import { Problem } from '../core/model/problem.ts'
 import {
@@ -22,6 +24,8 @@ import {
   FactsUpload,
   PollRequest,
   RotationReport,
+  UpdatesLeaseRequest,
+  UpdatesReport,
 } from '../core/model/wire.ts'
 import { rawBody } from './raw-body.ts'
 
@@ -78,6 +82,10 @@ export function runnerApi(app: App): Hono {
     signed(app, c, DeployKeyRemoval, (runner, request) => removeDeployKey(app, runner, request)),
   )
   api.post('/rotations', (c) => signed(app, c, RotationReport, (runner, report) => recordRotation(app, runner, report)))
+  api.post('/updates', (c) => signed(app, c, UpdatesReport, (runner, report) => recordUpdatesReport(app, runner, report)))
+  api.post('/updates/lease', (c) =>
+    signed(app, c, UpdatesLeaseRequest, (runner, request) => leaseForUpdates(app, runner, request)),
+  )
   api.all('*', (c) =>
     respond(app, c, () =>
       Promise.reject(

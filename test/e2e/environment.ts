@@ -13,6 +13,7 @@ import { enroll } from '../../runner/agent/enroll.ts'
 import { factsArchive } from '../../runner/state/facts-archive.ts'
 import { readIdentity, repositoryOf, SIGNING_KEY_FILE, type RunnerIdentity } from '../../runner/state/identity.ts'
 import { gatherFacts } from '../../runner/facts/gather.ts'
+import { probeHost } from '../../runner/host/probe-host.ts'
 import { fileKeystore, type Keystore } from '../../runner/state/keystore.ts'
 import { openLan } from '../../runner/workflows/open-lan.ts'
 import { runnerLoop } from '../../runner/agent/loop.ts'
@@ -505,6 +506,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
             lan: {
               open: (input) => openLan(config, keys, input, clockOfRunner),
               gather: gatherFacts,
+              probe: probeHost,
               rotate,
               newestBackup: (repository, cluster) => fileBackups(keys, repository, cluster).list()[0]?.takenAt,
               backUp: async (lan, _tell, signal) => void (await backupCluster(lan, 'by schedule', signal)),

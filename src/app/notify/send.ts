@@ -58,7 +58,7 @@ async function describeSource(
 
 /** The record of a condition is what prevents its repetition, so only those of ended runs expire. */
 function expiry({ type, timestamp }: Notification): { readonly expiresAt?: string } {
-  return type.startsWith('run.') ? { expiresAt: after(timestamp, RETENTION_MS) } : {}
+  return type.startsWith('run.') || type === 'updates.succeeded' ? { expiresAt: after(timestamp, RETENTION_MS) } : {}
 }
 
 const DeliveryKey = z.object({ id: z.string(), destination: z.string() })

@@ -180,6 +180,8 @@ const ClusterDocument = z.object({
   /** The number of the newest lease; rises with every claim and never falls. */
   fence: z.int(),
   lease: z.object({ job: z.string(), runner: z.string(), fence: z.int(), until: Timestamp }).exactOptional(),
+  /** The runner on which unattended updates failed. No other runner may continue them until a user resumes them there. */
+  updatesStoppedBy: z.string().exactOptional(),
   /** Digest of the blobs below `clusters/<name>/`, the branch and the URL when the bundle was last checked. */
   tree: z.string().exactOptional(),
   /** Digest of the branch and URL that the newest run was to point the GitOps engine at. */

@@ -118,6 +118,11 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./backup/restore.ts')).backupRestore,
   },
   {
+    name: 'updates resume',
+    summary: 'Resume unattended updates after a failure',
+    load: async () => (await import('./updates-resume.ts')).updatesResume,
+  },
+  {
     name: 'recover',
     summary: "Manage a running cluster again after the runner's machine was lost",
     load: async () => (await import('./recover.ts')).recover,

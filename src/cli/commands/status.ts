@@ -26,6 +26,8 @@ import { printPods } from '../status/pods.ts'
 import { table } from '../output/table.ts'
 import { volumesText } from '../output/volumes.ts'
 import { describeDetached } from '../../core/model/detached.ts'
+import type { UpdatesStatus } from '../../core/model/wire.ts'
+import { updatesNotices } from '../../core/unattended/status.ts'
 import { rootAccessNotes } from '../../core/policy/root-access.ts'
 
 export const status: CommandSpec<StatusOptions> = {
@@ -41,7 +43,7 @@ export const status: CommandSpec<StatusOptions> = {
   details:
     'Inspects the machines using `runner.yaml`. With `--database` or an admin URL, it shows what the app has recorded instead. Both show drift from the applied spec. `--pods` and `--watch` read only the Kubernetes API and the local journal; see [Watch and diagnose a cluster](../how-to/watch-and-diagnose.md). Changes nothing.',
   output:
-    '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, commit?, pull?, job?: Job, silentSince?: string, facts?, volumes?, drift?: { since: string, differences, remedy } }[] }',
+    '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, updates?: { result?: { state: string, since: string }, pending: Record<string, string> }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, commit?, pull?, job?: Job, silentSince?: string, facts?, volumes?, drift?: { since: string, differences, remedy } }[] }',
   exits: { 0: 'all clusters were inspected', 1: 'error' },
   async run(call) {
     const { options, args, globals, terminal, print, json } = call
@@ -60,13 +62,14 @@ export const status: CommandSpec<StatusOptions> = {
     for (const cluster of clusters) observed.push(await inspect(cluster, config))
     for (const one of observed) print(`${statusText(one)}\n`)
     json({
-      clusters: observed.map(({ cluster, facts, plan, drift, backup, problems }) => ({
+      clusters: observed.map(({ cluster, facts, plan, drift, backup, updates, problems }) => ({
         cluster,
         problems,
         ...(facts === undefined ? {} : { facts }),
         ...(plan === undefined ? {} : { stepsLeft: plan.steps.length }),
         ...(drift && { drift }),
         ...(backup === undefined ? {} : { backup }),
+        ...(updates && { updates }),
       })),
     })
     return observed.some(({ problems }) => problems.length > 0) ? 1 : 0
@@ -87,6 +90,7 @@ interface Inspection {
   readonly planOnlyNotes?: readonly string[]
   readonly drift?: DriftReport
   readonly backup?: BackupState
+  readonly updates?: UpdatesStatus
   readonly problems: readonly ProblemFields[]
 }
 
@@ -112,6 +116,7 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
     facts,
     ...backupInfo,
     ...planned,
+    ...(await recordedUpdates(spec, config)),
     planOnlyNotes: rootAccessNotes(spec, true),
     ...(drift && { drift }),
     problems: [...planned.problems, ...(failure === undefined ? [] : [failure])],
@@ -122,6 +127,19 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
 async function lastRun({ name }: ClusterSpec, config: RunnerConfig): Promise<string | undefined> {
   const { fileKeystore, journalOf, latestJob } = await import('../../../runner/index.ts')
   return latestJob(await journalOf(fileKeystore(config.state)).entries(), name)?.at
+}
+
+async function recordedUpdates(spec: ClusterSpec, config: RunnerConfig): Promise<Pick<Inspection, 'updates'>> {
+  const { readUpdatesStatus } = await import('../../../runner/index.ts')
+  const updates = readUpdatesStatus(config, spec)
+  return updates.result === undefined && Object.keys(updates.pending).length === 0 ? {} : { updates }
+}
+
+function updatesText(cluster: string, updates: UpdatesStatus, { takenAt }: Facts): string {
+  return updatesNotices(cluster, updates, Date.parse(takenAt))
+    .flatMap(({ kind, title, lines }) => [`${kind === 'succeeded' ? ' ' : '!'} ${title}`, ...lines.map((line) => `    ${line}`)])
+    .map((line) => `${visible(line)}\n`)
+    .join('')
 }
 
 /** Differences from a spec that was edited since the last run are pending changes, not drift. */
@@ -150,12 +168,13 @@ function unknownState(machines: readonly string[]): ProblemFields {
   }
 }
 
-function statusText({ cluster, facts, plan, planOnlyNotes = [], drift, backup, problems }: Inspection): string {
+function statusText({ cluster, facts, plan, planOnlyNotes = [], drift, backup, updates, problems }: Inspection): string {
   if (facts?.detached !== undefined) return `· ${describeDetached(cluster, facts.detached.since)}\n`
   const backupInfo = backup === undefined ? '' : backupLine(backup, cluster)
   const volumes = facts?.kubernetes?.volumes
   const volumeInfo = facts && volumes ? volumesText(cluster, volumes, Date.parse(facts.takenAt)) : ''
-  const state = `${facts === undefined ? '' : clusterState(facts)}${backupInfo}${volumeInfo}`
+  const updateInfo = facts && updates ? updatesText(cluster, updates, facts) : ''
+  const state = `${facts === undefined ? '' : clusterState(facts)}${backupInfo}${updateInfo}${volumeInfo}`
   const notes = (plan?.notes ?? [])
     .filter((note) => !planOnlyNotes.includes(note))
     .map((note) => `! ${visible(note)}\n`)

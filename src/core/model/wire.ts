@@ -3,6 +3,7 @@ import { CREDENTIAL_ACTIONS } from '../rotation/credential.ts'
 import { IDENTITY_ACTIONS } from '../rotation/age-key.ts'
 import { RUNNER_ACTIONS } from '../rotation/deploy-key.ts'
 import { ReportedConfig } from '../policy/runner-policy.ts'
+import { IMPACTS } from './step.ts'
 
 /**
  * The version of the runner protocol: JSON over HTTPS, always initiated by the runner. Every request except enrollment
@@ -600,6 +601,57 @@ export const RotationReport = z.strictObject({
   result: RotationResult,
 })
 export type RotationReport = z.infer<typeof RotationReport>
+
+/** `POST /runner/v1/updates/lease`: requests the cluster's lease for the unattended update of one machine. */
+export const UpdatesLeaseRequest = z.strictObject({
+  repository: RepositoryId,
+  cluster: ClusterName,
+  /** The most disruptive impact of the runner's plan. */
+  impact: z.enum(IMPACTS),
+  renew: z.literal(true).optional(),
+})
+export type UpdatesLeaseRequest = z.infer<typeof UpdatesLeaseRequest>
+/** The lease's fence, or why the updates must wait. */
+export const UpdatesLeaseResponse = z.union([
+  z.strictObject({ fence: z.int().positive() }),
+  z.strictObject({ problem: ProblemJson }),
+])
+export type UpdatesLeaseResponse = z.infer<typeof UpdatesLeaseResponse>
+
+const MachineName = z.string().max(63)
+
+/** How the last attempt at unattended updates ended. */
+export const UpdatesResult = z.discriminatedUnion('state', [
+  z.strictObject({
+    state: z.literal('succeeded'),
+    since: InstantText,
+    machines: z.array(MachineName),
+    /** The machines that were not started, because the window closed. */
+    remaining: z.array(MachineName),
+  }),
+  z.strictObject({ state: z.literal('waiting'), since: InstantText, problem: ProblemJson }),
+  z.strictObject({
+    state: z.literal('stopped'),
+    since: InstantText,
+    /** The run's id in `slipway logs`. */
+    run: z.string().max(100),
+    machine: MachineName,
+    problem: ProblemJson,
+    mayBeCordoned: z.boolean(),
+  }),
+])
+export type UpdatesResult = z.infer<typeof UpdatesResult>
+
+const UpdatesStatus = z.strictObject({
+  result: UpdatesResult.optional(),
+  /** Since when the oldest security update has been pending, by machine. */
+  pending: z.record(MachineName, InstantText),
+})
+export type UpdatesStatus = z.infer<typeof UpdatesStatus>
+
+/** `POST /runner/v1/updates` */
+export const UpdatesReport = z.strictObject({ repository: RepositoryId, cluster: ClusterName, status: UpdatesStatus })
+export type UpdatesReport = z.infer<typeof UpdatesReport>
 
 /** The body of every 4xx and 5xx response. */
 export const ErrorResponse = z.strictObject({ problem: ProblemJson })

@@ -35,7 +35,7 @@ export function updatesOffNotes({ spec, facts, machines }: PlanContext): readonl
   const addsMachines =
     facts.apiSilent !== true &&
     machines.some((view) => !isMember(view) && !view.skipped && view.machine.workstation !== true)
-  if (spec.upgrades.osPackages !== undefined || !addsMachines) return []
+  if (spec.upgrades.osPackages !== undefined || spec.upgrades.unattended === true || !addsMachines) return []
   return [
     'Machines get no OS security updates, because Slipway turns automatic updates off; set `spec.upgrades.osPackages: security` to include them in plans',
   ]

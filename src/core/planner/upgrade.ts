@@ -89,6 +89,15 @@ function workerBatches(
 
 /** Drains one node, changes it and uncordons it. Returns the uncordon step. */
 function planMaintenance(context: PlanContext, draft: PlanDraft, view: MachineView, after: readonly StepId[]): StepId {
+  planDrain(context, draft, view, after)
+  if (needsUpgrade(context, view)) planHostPreparation(context, draft, view, after)
+  if (needsOsUpdates(context, view)) planOsUpdates(context, draft, view, after)
+  if (needsGpuDriver(view)) planGpuDriver(context, draft, view, after)
+  if (needsReboot(context, view)) providerOf(view.machine).planReboot(context, draft, view, after)
+  return planUncordon(context, draft, view)
+}
+
+export function planDrain(context: PlanContext, draft: PlanDraft, view: MachineView, after: readonly StepId[]): void {
   const { spec } = context
   const { machine } = view
   if (hasOtherSchedulableNode(context, view))
@@ -105,14 +114,9 @@ function planMaintenance(context: PlanContext, draft: PlanDraft, view: MachineVi
       impact: 'drain',
       summary: 'its pods move to other nodes',
     })
-  if (needsUpgrade(context, view)) planHostPreparation(context, draft, view, after)
-  if (needsOsUpdates(context, view)) planOsUpdates(context, draft, view, after)
-  if (needsGpuDriver(view)) planGpuDriver(context, draft, view, after)
-  if (needsReboot(context, view)) providerOf(machine).planReboot(context, draft, view, after)
-  return planUncordon(context, draft, view)
 }
 
-function planUncordon({ spec }: PlanContext, draft: PlanDraft, { machine }: MachineView): StepId {
+export function planUncordon({ spec }: PlanContext, draft: PlanDraft, { machine }: MachineView): StepId {
   const id = `uncordon-node/${machine.name}`
   draft.add({
     id,

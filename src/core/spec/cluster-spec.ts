@@ -229,6 +229,8 @@ export interface Upgrades {
   readonly osPackages?: OsUpdatePolicy
   /** When merges may restart or drain machines; absent: at any time. */
   readonly window?: MaintenanceWindow
+  /** The runner installs security updates and renews certificates in the window. */
+  readonly unattended?: true
 }
 
 /** Times are UTC, such as `22:30`. If `to` is before `from`, the window spans midnight. `days` are start days. */

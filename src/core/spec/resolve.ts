@@ -80,6 +80,7 @@ export function resolve(
       drainTimeoutSeconds: durationSeconds(input.upgrades?.drainTimeout ?? DRAIN_TIMEOUT),
       ...resolveUpdates(input.upgrades?.osPackages),
       ...(input.upgrades?.window === undefined ? {} : { window: input.upgrades.window }),
+      ...(input.upgrades?.unattended === true && { unattended: true }),
     },
     ...resolveAccess(input.access),
     ...(input.storage && { storage: input.storage }),

@@ -275,6 +275,7 @@ tools: { helm: ${join(import.meta.dirname, '../../../sim/helm/helm.js')} }
         open: (asked) => openLan(runner, keys, asked, clock),
         gather,
         rotate: (order, hands, lan) => rotate(order, hands, counted(lan)),
+        probe: () => Promise.reject(new Error('no updates are planned')),
         newestBackup: () => undefined,
         backUp: async () => undefined,
         notes: () => [],

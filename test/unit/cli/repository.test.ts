@@ -676,7 +676,7 @@ describe('the command line', () => {
     ])
   })
 
-  test.each(['kubeconfig', 'backup now', 'verify'])('%s reports that the cluster was never built', async (command) => {
+  test.each(['kubeconfig', 'backup now', 'updates resume', 'verify'])('%s reports that the cluster was never built', async (command) => {
     using repository = await started()
     const { folder } = repository
     writeFileSync(join(folder, 'runner.yaml'), readFileSync(join(folder, 'runner.example.yaml')), { mode: 0o600 })

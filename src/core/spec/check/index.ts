@@ -13,6 +13,7 @@ import { gpus } from './gpus.ts'
 import { clusterName, names } from './names.ts'
 import { labelsAndTaints } from './labels-and-taints.ts'
 import { podNetwork } from './pod-network.ts'
+import { upgrades } from './upgrades.ts'
 import { upstream } from './upstream.ts'
 import { versions } from './versions.ts'
 import { engineVersion, existingEngine } from './imported.ts'
@@ -35,6 +36,7 @@ export const checks = (components: Check): readonly Check[] => [
   gpus,
   access,
   backup,
+  upgrades,
   apps,
   existingEngine,
   upstream,

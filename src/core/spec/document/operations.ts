@@ -137,11 +137,17 @@ export const upgrades = z
       .describe(
         'The maintenance window in which a merge can start restarting or draining running machines. Without it, a merge can do so at any time.',
       ),
+    unattended: z
+      .boolean()
+      .default(false)
+      .describe(
+        'Install security updates and renew certificates in every maintenance window, without a pull request. Needs `window` and `backup.etcd`.',
+      ),
     osPackages: z
       .enum(['never', 'security', 'all'])
       .default('never')
       .describe(
-        'Which OS package updates Slipway plans. `security` installs only those from the security archive. With `never`, install them yourself: unattended upgrades are disabled, because they restart the container runtime under running pods.',
+        'Which OS package updates every plan includes. `security` installs only those from the security archive. With `never`, set `unattended` or install them yourself: apt\'s automatic updates are disabled, because they restart the container runtime under running pods.',
       ),
   })
   .optional()

@@ -43,6 +43,7 @@ async function site() {
     fetch: async () => 'a'.repeat(40),
     isAncestor: async () => true,
     readFile: async (_, path) => branch.get(path),
+    lastTip: () => undefined,
     filesWith: async (_, text) => [...branch].flatMap(([path, content]) => (content.includes(text) ? [path] : [])),
   }
   /** Identities that the cluster was given, the newest last. */

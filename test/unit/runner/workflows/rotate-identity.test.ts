@@ -49,6 +49,7 @@ describe('re-encrypting the repository', () => {
         const text = files.get(path)
         return text !== undefined && text.length > MAX_FILE_BYTES ? undefined : text
       },
+      lastTip: () => undefined,
       filesWith: async (_commit, text) =>
         [...files].flatMap(([path, content]) => (content.includes(text) ? [path] : [])),
     }

@@ -1,0 +1,161 @@
+import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { resolveVersions } from '../../../src/blueprint/versions.ts'
+import type { Plan } from '../../../src/core/model/plan.ts'
+import { Problem } from '../../../src/core/model/problem.ts'
+import { windowAt } from '../../../src/core/policy/maintenance-window.ts'
+import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
+import { planUnattended } from '../../../src/core/unattended/plan.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
+import { watchEmergencyStop } from '../../state/emergency-stop.ts'
+import { lockWriter } from '../../state/writer-lock.ts'
+import { deniedProblem } from '../../workflows/policy/policy.ts'
+import { connect, currentTime, inspect, type UpdateContext } from './context.ts'
+import { acquireLease } from './lease.ts'
+import { openRunLog, type RunLog, runStep } from './run-steps.ts'
+import { appliedSpec, specAt } from './specs.ts'
+import { stopAfterFailure } from './stop.ts'
+
+/** After a control plane has restarted, the other nodes need a moment to report again. */
+const SETTLE_MS = 120_000
+const SETTLE_INTERVAL_MS = 10_000
+
+interface Run {
+  readonly signal: AbortSignal
+  /** The machines that this run has updated. */
+  readonly done: Set<string>
+  /** Opened before the first step. */
+  log?: RunLog
+}
+
+/** When the maintenance window closes, in epoch milliseconds. `undefined` unless unattended updates may start now. */
+export function openUntil(spec: BuiltSpec | undefined, now: number): number | undefined {
+  const window = spec?.upgrades.unattended === true ? spec.upgrades.window : undefined
+  const state = window && windowAt(window, now)
+  return state?.open === true ? state.until : undefined
+}
+
+/**
+ * Updates one machine after another, until none is left, the window closes or one fails. Every condition is checked again
+ * before each machine. The outcome is stored.
+ * @throws Problem that says why the run must wait. No machine is being changed then.
+ */
+export async function runUnattended<Lan>(context: UpdateContext<Lan>): Promise<void> {
+  const { keys, cluster, clock } = context
+  using _ = lockWriter(keys, cluster, clock.now())
+  using emergency = watchEmergencyStop(keys)
+  const run: Run = { signal: AbortSignal.any([context.signal, emergency.signal]), done: new Set() }
+  let outcome: 'succeeded' | 'stopped' = 'stopped'
+  try {
+    outcome = await updateMachines(context, run)
+  } catch (error) {
+    if (error instanceof Problem) run.log?.emit({ kind: 'refused', problem: error.toJSON() })
+    throw error
+  } finally {
+    run.log?.emit({ kind: 'finished', outcome, notes: [] })
+  }
+}
+
+async function updateMachines<Lan>(context: UpdateContext<Lan>, run: Run): Promise<'succeeded' | 'stopped'> {
+  const { mirror, enrolled, clock, store } = context
+  let remaining: readonly string[] = []
+  for (;;) {
+    run.signal.throwIfAborted()
+    const merged = await specAt(context, await mirror(enrolled.repository).fetch())
+    const closesAt = openUntil(merged, clock.now())
+    if (merged === undefined || closesAt === undefined) return complete(context, remaining, undefined)
+    const { spec, plan } = await planNext(context, run, await appliedSpec(context, merged))
+    remaining = machinesOf(plan)
+    const [machine] = remaining
+    if (machine === undefined) return complete(context, [], closesAt)
+
+    await using lease = await acquireLease(context, plan)
+    await context.abortBackup()
+    await using lan = await connect(context, spec, lease.fence)
+    const isFirst = run.log === undefined
+    const log = (run.log ??= openRunLog(context, plan))
+    const execution = { plan, lan, log, signal: AbortSignal.any([run.signal, lease.lost]) }
+    if (isFirst) {
+      const backup = plan.steps.find(({ step }) => step.kind === 'snapshot-etcd')
+      const failure = backup ? (await runStep(context, execution, backup))?.what : 'backups are not configured'
+      if (failure !== undefined) throw backupProblem(spec.name, failure)
+    }
+    execution.signal.throwIfAborted()
+    if (clock.now() >= closesAt) return complete(context, remaining, undefined)
+
+    for (const step of plan.steps.filter((one) => one.machine === machine)) {
+      const running = { run: log.id, machine, step: step.id }
+      store.write({ running })
+      const failure = await runStep(context, execution, step)
+      if (failure === undefined) continue
+      // After a shutdown, the next process finds the record and uncordons the node.
+      if (!context.signal.aborted) await stopAfterFailure(context, running, failure.toJSON(), { ...execution, spec })
+      return 'stopped'
+    }
+    run.done.add(machine)
+    remaining = remaining.slice(1)
+    const updated = [...new Set([...store.read().updated, machine])]
+    store.write({ running: undefined, unfinished: undefined, updated })
+  }
+}
+
+/**
+ * Plans what is left from fresh facts.
+ * @throws Problem `updates.unhealthy`, `runner.denied`
+ */
+async function planNext<Lan>(
+  context: UpdateContext<Lan>,
+  { done, signal }: Run,
+  applied: BuiltSpec,
+): Promise<{ readonly spec: BuiltSpec; readonly plan: Plan }> {
+  const { clock, config, enrolled, store } = context
+  await using lan = await connect(context, applied, 0)
+  const withinMs = done.size === 0 ? 0 : SETTLE_MS
+  const wait = { signal, withinMs, intervalMs: SETTLE_INTERVAL_MS }
+  return await waitFor(clock, wait, async () => {
+    const facts = await inspect(context, applied, lan)
+    const spec = resolveVersions(applied, facts)
+    const drawn = blueprint(spec)
+    const scope = { excluded: new Set(done), unfinished: store.read().unfinished }
+    const reachable = (name: string): boolean => facts.machines[name]?.host?.reachable === true
+    for (const name of machinesOf(planUnattended(spec, drawn, facts, scope).plan).filter(reachable))
+      if ((await context.lan.probe(name, lan)).isRunnerHost) scope.excluded.add(name)
+    const { plan, blocker } = planUnattended(spec, drawn, facts, scope)
+    if (blocker !== undefined) return pending(blocker.what, blocker)
+    const denials = plan.steps.length === 0 ? [] : jobDenials({ plan, spec, facts }, enrolled.fullName, config)
+    if (denials.length > 0) throw deniedProblem(denials, config, 'the updates')
+    return { spec, plan }
+  })
+}
+
+function machinesOf({ steps }: Plan): readonly string[] {
+  return [...new Set(steps.flatMap(({ machine }) => machine ?? []))]
+}
+
+/** @param closesAt - The end of the current window, if nothing is left to do in it. */
+function complete<Lan>(
+  context: UpdateContext<Lan>,
+  remaining: readonly string[],
+  closesAt: number | undefined,
+): 'succeeded' {
+  const { store } = context
+  const { updated, result } = store.read()
+  const since = currentTime(context)
+  const earlier = result?.state === 'succeeded' ? result : undefined
+  store.write({
+    updated: [],
+    result:
+      updated.length === 0 ? earlier : { state: 'succeeded', since, machines: [...updated], remaining: [...remaining] },
+    ...(closesAt !== undefined && { notBefore: new Date(closesAt).toISOString(), unfinished: undefined }),
+  })
+  return 'succeeded'
+}
+
+function backupProblem(cluster: string, cause: string): Problem {
+  return new Problem({
+    code: 'updates.backup',
+    what: `the backup failed: ${cause}`,
+    remedy: `Fix the cause, and check with \`slipway backup now ${cluster}\` on the runner.`,
+    retry: 'later',
+  })
+}

@@ -1,0 +1,55 @@
+import type { NodeFacts } from '../model/facts.ts'
+import type { ProblemFields } from '../model/problem.ts'
+import { expiredControlPlanes } from '../planner/certificates.ts'
+import { getOwn, isMember, type MachineView, type PlanContext } from '../planner/context.ts'
+import { listNames } from '../planner/name-list.ts'
+import { needsUpgrade } from '../planner/needs-upgrade.ts'
+
+/** The kubelet reports memory, disk and PID pressure as taints. */
+const PRESSURE_TAINT = /^node\.kubernetes\.io\/(\w+)-pressure$/
+
+/**
+ * Why no node may be taken out of service while nobody watches, if there is a reason.
+ * @param unfinished - The machine that an earlier unattended run may have left cordoned.
+ */
+export function healthProblem(context: PlanContext, unfinished: string | undefined): ProblemFields | undefined {
+  const reasons = unhealthyReasons(context, unfinished)
+  if (reasons.length === 0) return undefined
+  return {
+    code: 'updates.unhealthy',
+    what: `the cluster is not healthy: ${listNames(reasons)}`,
+    remedy: `Run \`slipway status ${context.spec.name}\` on the runner to find the cause.`,
+    retry: 'later',
+  }
+}
+
+function unhealthyReasons(context: PlanContext, unfinished: string | undefined): readonly string[] {
+  const { facts, machines, leaving, unmanagedNodes } = context
+  if (facts.kubernetes === undefined) return ['its API is unreachable']
+  const { nodes } = facts.kubernetes
+  const describe = (name: string, fault: string | undefined): readonly string[] =>
+    fault === undefined ? [] : [`${name} ${fault}`]
+  return [
+    ...machines.flatMap((view) => describe(view.machine.name, machineFault(context, view, unfinished))),
+    ...expiredControlPlanes(context).flatMap(({ machine }) => describe(machine.name, 'has expired certificates')),
+    // The quorum gate knows only the control planes of the spec.
+    ...leaving.flatMap(({ name }) => describe(name, 'is not in the applied spec')),
+    ...unmanagedNodes.flatMap((name) => describe(name, nodeFault(getOwn(nodes, name)))),
+  ]
+}
+
+function machineFault(context: PlanContext, view: MachineView, unfinished: string | undefined): string | undefined {
+  const { machine, host, node, skipped } = view
+  if (skipped && machine.role === 'worker') return undefined
+  if (host?.reachable !== true) return 'is unreachable'
+  if (!isMember(view) || host.joining === true) return 'has not joined'
+  if (needsUpgrade(context, view)) return 'does not run the Kubernetes version of the applied spec'
+  const mayBeCordoned = node?.drained === true ? machine.name === unfinished : machine.workstation === true
+  return nodeFault(node) ?? (node?.unschedulable === true && !mayBeCordoned ? 'is cordoned' : undefined)
+}
+
+function nodeFault(node: NodeFacts | undefined): string | undefined {
+  if (node?.ready !== true) return 'is not Ready'
+  const [resource] = node.taints.flatMap(({ key }) => PRESSURE_TAINT.exec(key)?.[1] ?? [])
+  return resource === undefined ? undefined : `is under ${resource} pressure`
+}
