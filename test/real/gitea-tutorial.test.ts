@@ -99,6 +99,7 @@ test('the installed package follows the Gitea tutorial to three Ready nodes, and
   await setup.answer('Which node')
   await setup.answer('Which is the first address?', `${network.address(11)}/24\r`)
   await setup.answer('What is their gateway?')
+  await setup.answer('When may nodes restart')
   await setup.answer('Where should backups be copied?')
   await setup.shows('Next: run `slipway up`')
   expect(await setup.exited).toBe(0)

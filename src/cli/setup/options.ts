@@ -41,6 +41,7 @@ export interface SetupOptions {
   readonly engine?: string
   readonly recovery?: string
   readonly backups?: string
+  readonly window?: string
 }
 
 export const SETUP_OPTIONS = [
@@ -102,5 +103,9 @@ export const SETUP_OPTIONS = [
   [
     '--backups <where>',
     'Where backups are copied: a mounted directory, a bucket such as `https://s3.example.org/home-etcd`, or `none` (default: none)',
+  ],
+  [
+    '--window <when>',
+    'Maintenance window for unattended security updates, in UTC, such as `sun 02:00-05:00`, or `none` (default: none)',
   ],
 ] as const

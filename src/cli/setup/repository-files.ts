@@ -11,6 +11,7 @@ import { RECOVERY_FILE } from '../secrets/recovery-key.ts'
 import { clustersIn, type ParsedCluster, readCluster, readClusters } from '../workspace/clusters.ts'
 import { cancelled, type Dialog } from './dialog.ts'
 import { importIntoSetup } from './import/setup-dialog.ts'
+import { chooseMaintenanceWindow } from './maintenance-window.ts'
 import { proposeProxmoxCluster } from './proxmox-cluster.ts'
 import { connectProxmox } from './proxmox-connection.ts'
 import type { SetupContext } from './site.ts'
@@ -36,6 +37,7 @@ export async function writeRepositoryFiles(
     written.push(...(await dialog.untilAccepted(writeCluster, machineSuspects)))
   }
   const spec = await readCluster(workspace, name)
+  if (source !== undefined || runner === undefined) await chooseMaintenanceWindow(context, spec)
   if (runner === undefined) written.push(await writeRunnerFile(context, spec, connections))
   else warnAboutRunner(dialog, runner, repository, name)
   if (runner !== undefined && call.options.backups !== undefined)

@@ -167,6 +167,7 @@ test('setup asks again for each wrong answer, and for no other', async () => {
     ['gateway', '\r'],
     ['first address', retype('10.4.0.11/24')],
     ['gateway', '\r'],
+    ['security updates', retype('sun 02:00-05:00')],
     ['backups', '\r'],
   ])
   const options = { answers: [], environment: { HOME: place.path('.git') } }
@@ -488,4 +489,14 @@ test('setup imports a running cluster, keeps its .sops.yaml, and hides the polic
   expect(await place.problem([])).toMatchObject({ remedy: expect.stringContaining('--kubeconfig') })
   expect((await place.setup([...argv, '--json'])).json).toMatchObject([{ files: ['runner.yaml'] }])
   expect(kube.requests.filter((line) => !line.startsWith('GET '))).toEqual([])
+})
+
+test('setup turns on unattended updates for a maintenance window, and rejects one that it cannot read', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  expect(await place.problem([...proxmox(), '--window', 'someday 02:00-05:00'])).toMatchObject({ code: 'cli.option' })
+  expect(await place.setup([...proxmox(), '--window', 'Saturday, Sun 2:00 - 5:30'])).toMatchObject({ status: 0 })
+  expect(readFileSync(place.path('clusters/home/cluster.yaml'), 'utf8')).toMatch(
+    /unattended: true.*\n +window: \{ days: \[sat, sun\], from: '02:00', to: '05:30' \}/,
+  )
 })
