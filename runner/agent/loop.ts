@@ -3,12 +3,7 @@ import { PLANNER } from '../../src/core/model/plan.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { RunEventBody } from '../../src/core/model/run-event.ts'
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
-import {
-  WIRE,
-  type RotationResult,
-  type SignedJob,
-  type SignedRotation,
-} from '../../src/core/model/wire.ts'
+import { WIRE, type RotationResult, type SignedJob, type SignedRotation } from '../../src/core/model/wire.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Log } from '../../src/ports/log.ts'
@@ -91,10 +86,12 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
       // This precedes the poll, so that an interrupted update is dealt with before any job. The app lets a queued job go first.
       const mirror = (repository: string): GitMirror => mirrorOf(agent, repository)
       const abortBackup = (): Promise<void> => backups.abort()
-      const updated = isStopped() ? [] : await performUpdates({ ...agent, mirror, abortBackup, signal }).catch((error: unknown) => {
-        log.warn('cannot list the clusters whose updates to check', { error: redact(String(error)) })
-        return []
-      })
+      const updated = isStopped()
+        ? []
+        : await performUpdates({ ...agent, mirror, abortBackup, signal }).catch((error: unknown) => {
+            log.warn('cannot list the clusters whose updates to check', { error: redact(String(error)) })
+            return []
+          })
       if (signal.aborted) break
       const stopped = isStopped()
       const response = await client.poll({

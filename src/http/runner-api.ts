@@ -82,7 +82,9 @@ export function runnerApi(app: App): Hono {
     signed(app, c, DeployKeyRemoval, (runner, request) => removeDeployKey(app, runner, request)),
   )
   api.post('/rotations', (c) => signed(app, c, RotationReport, (runner, report) => recordRotation(app, runner, report)))
-  api.post('/updates', (c) => signed(app, c, UpdatesReport, (runner, report) => recordUpdatesReport(app, runner, report)))
+  api.post('/updates', (c) =>
+    signed(app, c, UpdatesReport, (runner, report) => recordUpdatesReport(app, runner, report)),
+  )
   api.post('/updates/lease', (c) =>
     signed(app, c, UpdatesLeaseRequest, (runner, request) => leaseForUpdates(app, runner, request)),
   )

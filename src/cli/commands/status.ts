@@ -137,7 +137,10 @@ async function recordedUpdates(spec: ClusterSpec, config: RunnerConfig): Promise
 
 function updatesText(cluster: string, updates: UpdatesStatus, { takenAt }: Facts): string {
   return updatesNotices(cluster, updates, Date.parse(takenAt))
-    .flatMap(({ kind, title, lines }) => [`${kind === 'succeeded' ? ' ' : '!'} ${title}`, ...lines.map((line) => `    ${line}`)])
+    .flatMap(({ kind, title, lines }) => [
+      `${kind === 'succeeded' ? ' ' : '!'} ${title}`,
+      ...lines.map((line) => `    ${line}`),
+    ])
     .map((line) => `${visible(line)}\n`)
     .join('')
 }
@@ -168,7 +171,16 @@ function unknownState(machines: readonly string[]): ProblemFields {
   }
 }
 
-function statusText({ cluster, facts, plan, planOnlyNotes = [], drift, backup, updates, problems }: Inspection): string {
+function statusText({
+  cluster,
+  facts,
+  plan,
+  planOnlyNotes = [],
+  drift,
+  backup,
+  updates,
+  problems,
+}: Inspection): string {
   if (facts?.detached !== undefined) return `· ${describeDetached(cluster, facts.detached.since)}\n`
   const backupInfo = backup === undefined ? '' : backupLine(backup, cluster)
   const volumes = facts?.kubernetes?.volumes

@@ -177,7 +177,9 @@ const MAX_NAMED_ROOT_CHANGES = 2
 /** Returns why merging alone does not apply the plan, as a clause, or `undefined` if it does. */
 export function whyMergeWaits(
   policy: Policy,
-  plan: Pick<Plan, 'cluster' | 'machines' | 'destroys'> & { readonly steps: readonly { readonly impact: Impact }[] } & RootChanges,
+  plan: Pick<Plan, 'cluster' | 'machines' | 'destroys'> & {
+    readonly steps: readonly { readonly impact: Impact }[]
+  } & RootChanges,
 ): string | undefined {
   const { onMerge, protectedClusters } = policy.apply
   if (plan.destroys.length > 0) return 'the plan is destructive'

@@ -73,10 +73,14 @@ async function poll(changes: Partial<UpdateDependencies<Lan>> = {}, beforeStep =
     config,
     keys,
     archive: factsArchive(keys),
-    client: { ...client, reportUpdates: (report) => client.reportUpdates(report).then(() => void (reported = report.status)) },
+    client: {
+      ...client,
+      reportUpdates: (report) => client.reportUpdates(report).then(() => void (reported = report.status)),
+    },
     journal: {
       entries: async () => [],
-      record: async ({ kind, step }) => void (kind === 'intent' ? beforeStep(step) : kind === 'done' && done.push(step)),
+      record: async ({ kind, step }) =>
+        void (kind === 'intent' ? beforeStep(step) : kind === 'done' && done.push(step)),
     },
     actions: actions,
     lan: {
@@ -168,7 +172,9 @@ test('waits if another node is down', async () => {
 
 test('waits if the backup fails', async () => {
   const apply = () => Promise.reject(new Problem({ code: 'backup.no-space', what: 'the disk is full', retry: 'later' }))
-  expect(await waitsFor({ actions: { ...actions, 'snapshot-etcd': { ...actions['snapshot-etcd'], apply } } })).toBe('updates.backup')
+  expect(await waitsFor({ actions: { ...actions, 'snapshot-etcd': { ...actions['snapshot-etcd'], apply } } })).toBe(
+    'updates.backup',
+  )
 })
 
 test('backs up, finishes the current node when the window closes, and applies no pending change', async () => {

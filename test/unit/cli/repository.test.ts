@@ -676,14 +676,17 @@ describe('the command line', () => {
     ])
   })
 
-  test.each(['kubeconfig', 'backup now', 'updates resume', 'verify'])('%s reports that the cluster was never built', async (command) => {
-    using repository = await started()
-    const { folder } = repository
-    writeFileSync(join(folder, 'runner.yaml'), readFileSync(join(folder, 'runner.example.yaml')), { mode: 0o600 })
-    const { status, err } = await slipway(folder, [...command.split(' '), 'home'])
-    expect(status).toBe(1)
-    expect(err).toContain('no kubeconfig for "home"')
-  })
+  test.each(['kubeconfig', 'backup now', 'updates resume', 'verify'])(
+    '%s reports that the cluster was never built',
+    async (command) => {
+      using repository = await started()
+      const { folder } = repository
+      writeFileSync(join(folder, 'runner.yaml'), readFileSync(join(folder, 'runner.example.yaml')), { mode: 0o600 })
+      const { status, err } = await slipway(folder, [...command.split(' '), 'home'])
+      expect(status).toBe(1)
+      expect(err).toContain('no kubeconfig for "home"')
+    },
+  )
 
   test('reports a missing runner.yaml', async () => {
     using repository = await started()

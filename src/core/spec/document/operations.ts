@@ -147,7 +147,7 @@ export const upgrades = z
       .enum(['never', 'security', 'all'])
       .default('never')
       .describe(
-        'Which OS package updates every plan includes. `security` installs only those from the security archive. With `never`, set `unattended` or install them yourself: apt\'s automatic updates are disabled, because they restart the container runtime under running pods.',
+        "Which OS package updates every plan includes. `security` installs only those from the security archive. With `never`, set `unattended` or install them yourself: apt's automatic updates are disabled, because they restart the container runtime under running pods.",
       ),
   })
   .optional()
