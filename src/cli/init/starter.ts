@@ -10,6 +10,7 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/spec/ipv4.ts'
 import { hostOrAddress, userName } from '../../core/spec/notation.ts'
 import { knownHostKey } from '../workspace/known-host-key.ts'
+import { resolveSshLogin } from '../workspace/ssh-config.ts'
 import { type StarterRunner, starterRunner, starterRunnerForHosts } from '../workspace/starter-runner.ts'
 import { freeAddress, freeId } from './free-ranges.ts'
 import { invalidOption } from './invalid-option.ts'
@@ -80,12 +81,14 @@ export function starterOf(
     return {
       cluster: (recovery) => starterOnHosts({ ...answers, ...(recovery && { recovery }) }),
       ...starterRunnerForHosts(answers),
-      notes:
-        names.length === 0
+      notes: [
+        ...hosts.flatMap(({ note }) => note ?? []),
+        ...(names.length === 0
           ? []
           : [
               `Add the address or network of ${names.join(', ')} to allow.hosts in runner.yaml. The runner checks the address that a name resolves to.`,
-            ],
+            ]),
+      ],
     }
   }
   if (given.port !== undefined)
@@ -105,22 +108,31 @@ export function starterOf(
 
 type Named = Pick<StarterAnswers, 'name' | 'engine'>
 
-function hostOf(text: string, defaultPort: string | undefined, knownHosts: string | undefined): StarterHost {
+function hostOf(
+  text: string,
+  defaultPort: string | undefined,
+  knownHosts: string | undefined,
+): StarterHost & { readonly note?: string } {
   if (/:.*:/.test(text))
     throw invalidOption(
       `"${text}" is an IPv6 address, but IPv6 is not supported`,
       'Use an IPv4 address or a host name.',
     )
   const [, user, host = '', portText = defaultPort] = /^(?:([^@]+)@)?([^@:]+)(?::(.+))?$/.exec(text) ?? []
-  const address = host.toLowerCase()
-  if (!hostOrAddress.safeParse(address).success || (user !== undefined && !userName.safeParse(user).success))
+  const port = portText === undefined ? undefined : integerOf(portText, 65_535, 'SSH port')
+  const login = resolveSshLogin({ host, user, port })
+  if (!hostOrAddress.safeParse(login.address).success || (user !== undefined && !userName.safeParse(user).success))
     throw invalidOption(
       `"${text}" is not a valid host address`,
-      'Use the form 192.168.1.20, ada@192.168.1.20 or ada@mini.lan:2222.',
+      'Use the form 192.168.1.20, ada@192.168.1.20 or ada@mini.lan:2222, or an alias from ~/.ssh/config.',
     )
-  const port = portText === undefined ? 22 : integerOf(portText, 65_535, 'SSH port')
-  const hostKey = knownHostKey(address, knownHosts, port)
-  return { address, ...(user === undefined ? {} : { user }), ...(port === 22 ? {} : { port }), hostKey }
+  return {
+    address: login.address,
+    ...(login.user === undefined ? {} : { user: login.user }),
+    ...(login.port === 22 ? {} : { port: login.port }),
+    hostKey: knownHostKey(login, knownHosts),
+    ...(login.note === undefined ? {} : { note: login.note }),
+  }
 }
 
 function integerOf(text: string, max: number, what: string): number {

@@ -7,6 +7,8 @@ import { boundedDocuments } from '../yaml-documents.ts'
 export type Variables = Readonly<Record<string, unknown>>
 
 const JINJA = /\{[{%#]/
+/** Plain scalars that are booleans or numbers to the YAML library, but text to PyYAML: `n`, `1e3`, `08`. */
+const TEXT_IN_PYYAML = /^(?:[yYnN]|[-+]?(?:[0-9_]+[eE][-+]?[0-9]+|[0-9_]*\.[0-9_]*[eE][0-9]+|0[0-9_]*[89][0-9_]*)|\.)$/
 const VAULT = '$ANSIBLE_VAULT;'
 
 /** True if Ansible would compute the value, or a part of it, from a template or a vault. */
@@ -39,6 +41,12 @@ export function readAnsibleYaml(text: string, file: string): Variables {
   // The parser's message quotes the line, which may hold a password.
   const errorAt = document?.errors.find(({ code }) => code !== 'DUPLICATE_KEY')?.pos[0] ?? second?.range[0]
   if (errorAt !== undefined) throw inventoryProblem(at(errorAt), 'the YAML is not valid')
+  if (document !== undefined)
+    visit(document, {
+      Scalar(_key, node) {
+        if (node.tag === undefined && TEXT_IN_PYYAML.test(node.source ?? '')) node.value = node.source
+      },
+    })
   let value: unknown
   try {
     value = document?.toJS() ?? {}

@@ -131,6 +131,7 @@ function runtimeVariables({ runtime: { kind, version, storageDir, stateDir } }: 
 function clusterVariables(spec: BuiltSpec, kubernetes: Kubeadm, pin: Pin): Variables {
   const { network, endpoint, floatingVersions } = spec
   const { kubelet, proxyMode, nodeLocalDns = false } = kubernetes
+  const mode = network.cni.kind === 'cilium' ? undefined : proxyMode
   return {
     kube_version: pin('kubernetes', kubernetes.version, floatingVersions?.kubernetes === undefined),
     kube_network_plugin: network.cni.kind,
@@ -138,8 +139,9 @@ function clusterVariables(spec: BuiltSpec, kubernetes: Kubeadm, pin: Pin): Varia
     kube_service_addresses: network.services,
     kube_network_node_prefix: kubernetes.nodePrefix ?? NODE_PREFIX,
     dns_domain: network.dnsDomain,
-    kube_proxy_mode: network.cni.kind === 'cilium' ? undefined : proxyMode,
-    kube_proxy_strict_arp: proxyMode === 'ipvs' && endpoint.keptBy === 'kube-vip' ? true : undefined,
+    kube_proxy_mode: mode,
+    // Kubespray's check for kube-vip goes by `kube_proxy_mode`, which defaults to IPVS, even if Cilium replaces kube-proxy.
+    kube_proxy_strict_arp: endpoint.keptBy === 'kube-vip' && (mode ?? 'ipvs') === 'ipvs' ? true : undefined,
     enable_nodelocaldns: nodeLocalDns,
     nodelocaldns_ip: nodeLocalDns ? NODE_LOCAL_DNS : undefined,
     kubelet_max_pods: kubelet.maxPods,

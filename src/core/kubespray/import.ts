@@ -13,8 +13,17 @@ import { CALICO_MODES, GATE_VARIABLES } from './variables.ts'
 export interface ImportOptions {
   readonly name: string
   readonly engine: EngineName
-  /** Looks up a key that the user already trusts. */
-  hostKey(address: string, port: number): string | undefined
+  /** Applies the user's SSH configuration, as Ansible's connections do. */
+  login(given: { host: string; user: string | undefined; port: number | undefined }): KnownLogin | undefined
+}
+
+export interface KnownLogin {
+  readonly address: string
+  readonly user?: string
+  readonly port: number
+  /** A key that the user already trusts. */
+  readonly hostKey: string | undefined
+  readonly note?: string
 }
 
 export interface KubesprayImport {
@@ -48,9 +57,10 @@ export function importKubespray(files: InventoryFiles, options: ImportOptions): 
     read.cluster('container_manager', 'kubernetes.runtime', z.enum(['containerd', 'crio'])) ?? 'containerd'
   const reservations = inventory.nodes.map((node) => reservation(read, node))
   const isShared = new Set(reservations.map((one) => JSON.stringify(one))).size === 1
+  const machines = inventory.nodes.map((node) => machine(read, node, options))
   const spec = {
     kubernetes: kubernetes(read, { plugin, runtime, reserved: isShared ? reservations[0] : undefined }),
-    endpoint: endpoint(read, inventory.nodes),
+    endpoint: endpoint(read, machines),
     network: {
       pods: read.cluster('kube_pods_subnet', 'network.pods', text) ?? '10.233.64.0/18',
       services: read.cluster('kube_service_addresses', 'network.services', text) ?? '10.233.0.0/18',
@@ -63,8 +73,8 @@ export function importKubespray(files: InventoryFiles, options: ImportOptions): 
         ...CNIS[plugin](read),
       },
     },
-    machines: inventory.nodes.map((node, i) => ({
-      ...machine(read, node, options),
+    machines: machines.map(({ fields }, i) => ({
+      ...fields,
       reserved: isShared ? undefined : reservations[i],
     })),
     gitops: { engine: options.engine },
@@ -74,7 +84,7 @@ export function importKubespray(files: InventoryFiles, options: ImportOptions): 
   return {
     text: `# yaml-language-server: $schema=../../${CLUSTER_SCHEMA_FILE}\n${yamlDocument(document)}`,
     variables: read.report([plugin, runtime]),
-    notes: inventory.notes,
+    notes: [...inventory.notes, ...machines.flatMap(({ note }) => note ?? [])],
   }
 }
 
@@ -192,7 +202,7 @@ const CNIS: Readonly<Record<'calico' | 'cilium' | 'flannel', (read: VariableRead
   },
 }
 
-function endpoint(read: VariableReader, nodes: readonly InventoryNode[]): Variables | undefined {
+function endpoint(read: VariableReader, machines: readonly ImportedMachine[]): Variables | undefined {
   const certSANs = read.cluster('supplementary_addresses_in_ssl_keys', 'endpoint.certSANs', z.array(text))
   const balancer = read.cluster(
     'loadbalancer_apiserver',
@@ -203,6 +213,7 @@ function endpoint(read: VariableReader, nodes: readonly InventoryNode[]): Variab
     (name) => read.cluster(name, 'endpoint.managedBy', flag.pipe(z.literal(true))) === true,
   )
   const vip = hasVip ? read.cluster('kube_vip_address', 'endpoint.address', text) : undefined
+  if (hasVip) read.cluster('kube_proxy_strict_arp', 'endpoint.managedBy', flag)
   if (vip !== undefined) return { address: vip, port: balancer?.port, managedBy: 'kube-vip', certSANs }
   if (balancer !== undefined) {
     const address = balancer.address ?? read.cluster('apiserver_loadbalancer_domain_name', 'endpoint.address', text)
@@ -210,36 +221,48 @@ function endpoint(read: VariableReader, nodes: readonly InventoryNode[]): Variab
   }
   if (certSANs === undefined) return undefined
   // With several control planes, the user has to choose an address.
-  const [first, second] = nodes.filter(({ role }) => role === 'control-plane')
-  return { address: first === undefined || second !== undefined ? undefined : addressOf(read, first), certSANs }
+  const [first, second] = machines.filter(({ fields }) => fields['role'] === 'control-plane')
+  return { address: second === undefined ? first?.fields['host'] : undefined, certSANs }
 }
 
-/** Slipway uses one address for SSH and for Kubernetes. The latter wins. */
-function addressOf(read: VariableReader, node: InventoryNode): string {
-  const names = ['ip', 'access_ip', 'ansible_host', 'ansible_ssh_host']
-  const addresses = names.map((name) => read.node(node, name, 'host', text))
-  const address = addresses.find((one) => one !== undefined) ?? node.name
-  for (const [i, name] of names.entries())
-    if ((addresses[i] ?? address) !== address)
+interface ImportedMachine {
+  readonly fields: Variables
+  readonly note: string | undefined
+}
+
+function machine(read: VariableReader, node: InventoryNode, options: ImportOptions): ImportedMachine {
+  // In Ansible's SSH plugin, the older names with `ssh_` win.
+  const setting = <T>(name: string, schema: z.ZodType<T>): T | undefined =>
+    [`ansible_ssh_${name}`, `ansible_${name}`]
+      .map((variable) => read.node(node, variable, name, schema))
+      .find((value) => value !== undefined)
+  const [ip, accessIp] = ['ip', 'access_ip'].map((name) => read.node(node, name, 'host', text))
+  const given = {
+    host: setting('host', text) ?? node.name,
+    user: setting('user', text),
+    port: setting('port', integer),
+  }
+  const login = options.login(given)
+  const sshAddress = login?.address ?? given.host
+  // Slipway uses one address for SSH and for Kubernetes. The latter wins.
+  const host = ip ?? accessIp ?? sshAddress
+  const addresses = { access_ip: accessIp, ansible_host: sshAddress, ansible_ssh_host: sshAddress }
+  for (const [name, address = host] of Object.entries(addresses))
+    if (address !== host && node.variables.has(name))
       read.reject(name, `${node.name} needs one address for SSH and Kubernetes`)
-  return address
-}
-
-function machine(read: VariableReader, node: InventoryNode, options: ImportOptions): Variables {
-  const host = addressOf(read, node)
-  const port =
-    read.node(node, 'ansible_port', 'port', integer) ?? read.node(node, 'ansible_ssh_port', 'port', integer) ?? 22
+  const port = login?.port ?? given.port ?? 22
   const taints = read.node(node, 'node_taints', 'taints', z.array(text))?.map((taint) => taint.replace('=:', ':'))
-  return {
+  const fields = {
     name: node.name,
     role: node.role,
     host,
-    user: read.node(node, 'ansible_user', 'user', text) ?? read.node(node, 'ansible_ssh_user', 'user', text),
+    user: login?.user ?? given.user,
     port: port === 22 ? undefined : port,
-    hostKey: options.hostKey(host, port),
+    hostKey: login?.hostKey ?? (host === sshAddress ? undefined : options.login({ ...given, host, port })?.hostKey),
     labels: section(read.node(node, 'node_labels', 'labels', z.record(text, scalar))),
     taints: taints?.length === 0 ? undefined : taints,
   }
+  return { fields, note: login?.note }
 }
 
 function components(read: VariableReader): Variables | undefined {

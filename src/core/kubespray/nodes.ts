@@ -1,12 +1,16 @@
 import type { Role } from '../spec/cluster-spec.ts'
 import { inventoryProblem, isVault, readAnsibleYaml, type Variables } from './ansible-yaml.ts'
-import { type Inventory, readInventory } from './inventory.ts'
+import { type Inventory, type InventorySource, readInventory } from './inventory.ts'
+import { variableFilesOf } from './variable-files.ts'
 
 /** The files of an inventory directory, by path relative to it. */
 export interface InventoryFiles {
-  readonly inventory: { readonly path: string; readonly text: string }
+  /** In the order in which they are merged. */
+  readonly inventories: readonly InventorySource[]
   /** Everything under `group_vars/` and `host_vars/`. */
   readonly variables: ReadonlyMap<string, string>
+  /** About inventory files that were left out. */
+  readonly notes?: readonly string[]
 }
 
 export interface InventoryNode {
@@ -18,13 +22,16 @@ export interface InventoryNode {
 
 export interface InventoryNodes {
   readonly nodes: readonly InventoryNode[]
-  /** The files that set each variable, including those that apply to no node. */
+  /** The files that set each variable, including those of hosts and groups without a node. */
   readonly sources: ReadonlyMap<string, readonly string[]>
   readonly notes: readonly string[]
 }
 
-/** Kubespray's groups with their members: the former names, and the group that its playbooks build. */
-const IMPLIED_CHILDREN = {
+/**
+ * Kubespray's groups with their members: the former names, and the group that its playbooks build. It adds the hosts
+ * with `group_by`, so the precedence of the groups does not change.
+ */
+const IMPLIED_MEMBERS = {
   kube_control_plane: ['kube-master', 'kube_master'],
   kube_node: ['kube-node'],
   k8s_cluster: ['kube_control_plane', 'kube_node'],
@@ -32,10 +39,11 @@ const IMPLIED_CHILDREN = {
 
 /** Finds the Kubernetes nodes of an inventory and resolves their variables. */
 export function readNodes(files: InventoryFiles): InventoryNodes {
-  const inventory = readInventory(files.inventory.text, files.inventory.path)
-  for (const [group, children] of Object.entries(IMPLIED_CHILDREN))
-    for (const child of children.filter((name) => inventory.groups.has(name)))
-      inventory.group(group).children.add(child)
+  const inventory = readInventory(files.inventories)
+  for (const [group, others] of Object.entries(IMPLIED_MEMBERS))
+    for (const host of others.flatMap((name) => inventory.members(name))) inventory.group(group).hosts.add(host)
+  // Every node is in a group, even if the file first lists it outside of one.
+  inventory.group('ungrouped').hosts.clear()
   const controlPlanes = inventory.members('kube_control_plane')
   if (controlPlanes.length === 0)
     throw inventoryProblem(
@@ -46,16 +54,19 @@ export function readNodes(files: InventoryFiles): InventoryNodes {
   const names = [...new Set([...controlPlanes, ...inventory.members('kube_node')])]
 
   const paths = [...files.variables.keys()].sort()
-  const encrypted = paths.filter((path) => isVault(files.variables.get(path) ?? ''))
-  const parsed = paths
-    .filter((path) => !encrypted.includes(path))
-    .map((path) => [path, readAnsibleYaml(files.variables.get(path) ?? '', path)] as const)
+  const bases = [
+    ...[...inventory.groups.keys()].map((name) => `group_vars/${name}`),
+    ...[...inventory.hosts.keys()].map((name) => `host_vars/${name}`),
+  ]
+  const used = new Set(bases.flatMap((base) => variableFilesOf(base, paths)))
+  const encrypted = [...used].filter((path) => isVault(files.variables.get(path) ?? ''))
+  const parsed = new Map(
+    paths
+      .filter((path) => used.has(path) && !encrypted.includes(path))
+      .map((path) => [path, readAnsibleYaml(files.variables.get(path) ?? '', path)] as const),
+  )
   const filesOf = (base: string): readonly Variables[] =>
-    parsed
-      .filter(
-        ([path]) => path.startsWith(`${base}/`) || ['', '.yml', '.yaml', '.json'].some((end) => path === base + end),
-      )
-      .map(([, variables]) => variables)
+    variableFilesOf(base, paths).map((path) => parsed.get(path) ?? {})
   const groups = inventory.groupsByPrecedence().map((name) => ({
     members: new Set(inventory.members(name)),
     inline: inventory.group(name).variables,
@@ -73,12 +84,17 @@ export function readNodes(files: InventoryFiles): InventoryNodes {
     return { name, role, variables: new Map(layers.flatMap((layer) => Object.entries(layer))) }
   })
 
-  const inline = [...groups.map((group) => group.inline), ...inventory.hosts.values()]
-  const sources = new Map<string, readonly string[]>()
-  for (const [path, variables] of [...inline.map((one) => [inventory.file, one] as const), ...parsed])
-    for (const name of Object.keys(variables)) sources.set(name, [...new Set([...(sources.get(name) ?? []), path])])
-  const vaultNotes = encrypted.map((path) => `${path} is encrypted with Ansible Vault and was not read`)
-  return { nodes, sources, notes: [...vaultNotes, ...topologyNotes(inventory, controlPlanes, names)] }
+  const sources = new Map([...inventory.sources].map(([name, inline]) => [name, [...inline]]))
+  for (const [path, variables] of parsed)
+    for (const name of Object.keys(variables)) sources.set(name, [...(sources.get(name) ?? []), path])
+  const unused = paths.filter((path) => !used.has(path) && /\.(?:ya?ml|json)$/.test(path))
+  const notes = [
+    ...(files.notes ?? []),
+    ...encrypted.map((path) => `${path} is encrypted with Ansible Vault and was not read`),
+    ...(unused.length === 0 ? [] : [`Ansible reads these files for no group or host: ${unused.join(', ')}`]),
+    ...topologyNotes(inventory, controlPlanes, names),
+  ]
+  return { nodes, sources, notes }
 }
 
 function topologyNotes(

@@ -60,6 +60,14 @@ test('Ansible treats text that looks like Jinja as data', () => {
   expect(listing._meta.hostvars['cp-1']?.['node_labels']).toEqual({ note: { __ansible_unsafe: '{{ 6 * 7 }}' } })
 })
 
+/** The variables of each host, as the import and Ansible read them. */
+function readBoth(files: Readonly<Record<string, string>>, inventory: string) {
+  const { directory, listing } = list(Object.entries(files), inventory)
+  const { nodes } = readNodes(readInventoryFiles(join(directory, inventory)).files)
+  const imported = Object.fromEntries(nodes.map(({ name, variables }) => [name, Object.fromEntries(variables)]))
+  return { imported, ansible: listing._meta.hostvars }
+}
+
 test('the import resolves ranges, quoting and precedence as Ansible does', () => {
   const files = {
     'hosts.ini': `
@@ -87,9 +95,71 @@ e=all
     'group_vars/kube_node.yml': 'd: node\n',
     'host_vars/cp03/main.yml': 'a: file\n',
   }
-  const { directory, listing } = list(Object.entries(files), 'hosts.ini')
-  const { nodes } = readNodes(readInventoryFiles(directory).files)
-  expect(Object.fromEntries(nodes.map(({ name, variables }) => [name, Object.fromEntries(variables)]))).toEqual(
-    listing._meta.hostvars,
-  )
+  const { imported, ansible } = readBoth(files, 'hosts.ini')
+  expect(imported).toEqual(ansible)
+})
+
+test('the import reads INI values as Ansible does', () => {
+  const values = String.raw`1.30 | -5 | +5 | 0x1F | 0o17 | 010 | 00 | 1_000 | 1e3 | 1e-3 | .5 | 1.2.3 | v1 | true | yes | None | False |
+    [1, 'a', [True],] | [a, b] | [true] | {'a': {"b": None}} | {a: 1} | (1, 2) | (1) | () | 1,2 | a,b | 1),(2 | "a" # c | 7 # c | a # c | # c |
+    'it\'s' | "a\tb\.c" | r'a\tb' | u'a' | "open | 'a' b | 10.0.0.0/16 | 500m | 2Gi | 1-2 | a=b | 1; | `
+  const lines = values.split('|').map((value, i) => `v${i}=${value.trim()}\n`)
+  const host = String.raw`cp a="[1, 2]" b='"7"' c="7" d=x#y`
+  const { imported, ansible } = readBoth({ hosts: `[kube_control_plane]\r\n${host}\r\n[all:vars]\n${lines.join('')}` }, 'hosts')
+  expect(imported).toEqual(ansible)
+})
+
+test('the import chooses variable files and orders groups as Ansible does', () => {
+  const files = {
+    'hosts.yml': `cp.example.org
+w[y:B]:2200
+[kube_control_plane]
+cp.example.org:2222
+[kube_node]
+w[y:B]
+[a]
+wz
+[a:vars]
+ansible_group_priority=5
+[b]
+wz
+`,
+    'group_vars/all/a/z.yml': 'order: directory\n',
+    'group_vars/all/a.yml': 'order: file\nn: y\nexponent: 1e3\noctal: [010, 08]\nswitch: off\n',
+    'group_vars/all/old.d/x.yml': 'skipped: 1\n',
+    'group_vars/all.yml': 'shadowed: 1\n',
+    'group_vars/ungrouped.yml': 'ungrouped: 1\n',
+    'group_vars/a.yml': 'winner: a\n',
+    'group_vars/a.yaml': 'winner: shadowed\n',
+    'group_vars/b.json': '{ "winner": "b", "json": 1 }',
+    'group_vars/README': 'Not: [YAML\n',
+    'host_vars/cp.example.org': 'dotted: 1\n',
+  }
+  const { imported, ansible } = readBoth(files, 'hosts.yml')
+  expect(imported).toEqual(ansible)
+})
+
+test('the import merges the files of a directory as Ansible does', () => {
+  const files = {
+    'lab/01-nodes.yml': `all:
+  children:
+    kube_control_plane:
+      hosts:
+        cp: { a: child }
+    kube_node:
+      hosts: w1
+  hosts:
+    cp: { a: parent, b: first }
+  vars: &shared { c: 1 }
+etcd:
+  vars: { <<: *shared, d: 2 }
+  children: kube_control_plane
+`,
+    'lab/02-more': '[kube_node]\nw2\n[kube_control_plane]\ncp b=second\n[etcd:vars]\nc=3\n',
+    'lab/02-more.bak': '[kube_node]\nretired\n',
+    'lab/racks/top.json': '{ "kube_node": { "hosts": { "w3": { "e": true } } } }',
+    'lab/group_vars/kube_node.yml': 'f: node\n',
+  }
+  const { imported, ansible } = readBoth(files, 'lab')
+  expect(imported).toEqual(ansible)
 })

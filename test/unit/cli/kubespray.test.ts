@@ -20,8 +20,8 @@ function repository(files: Readonly<Record<string, string>>) {
 }
 
 function convert(text: string, variables: Readonly<Record<string, string>> = {}, path = 'hosts') {
-  const files = { inventory: { path, text }, variables: new Map(Object.entries(variables)) }
-  const result = importKubespray(files, { name: 'lab', engine: 'flux', hostKey: () => undefined })
+  const files = { inventories: [{ path, text }], variables: new Map(Object.entries(variables)) }
+  const result = importKubespray(files, { name: 'lab', engine: 'flux', login: () => undefined })
   const { spec } = parseYaml(result.text) as { spec: { machines: Record<string, unknown>[] } }
   return { ...result, spec, statuses: Object.fromEntries(result.variables.map(({ name, status }) => [name, status])) }
 }
@@ -75,6 +75,25 @@ describe('export', () => {
     expect(existsSync(join(repo.folder, 'inventory'))).toBe(false)
   })
 
+  test("sets strict ARP for kube-vip with Cilium, which Kubespray's check requires", async () => {
+    const machine = (n: number) =>
+      `    - { name: cp-${n}, role: control-plane, host: 192.0.2.1${n}, hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VV${'hij'[n]} }\n`
+    using repo = repository({
+      [FILE]: `apiVersion: slipway.dev/v1alpha1
+kind: Cluster
+metadata: { name: lab }
+spec:
+  kubernetes: { distribution: kubeadm, version: "1.35" }
+  network: { pods: 10.244.0.0/16, services: 10.96.0.0/16, cni: { kind: cilium } }
+  endpoint: { address: 192.0.2.9 }
+  gitops: none
+  machines:
+${[0, 1, 2].map(machine).join('')}`,
+    })
+    expect(await slipway(repo.folder, ['export', 'kubespray'])).toMatchObject({ status: 0 })
+    expect(repo.read('inventory/lab/group_vars/k8s_cluster/k8s-cluster.yml')).toContain('kube_proxy_strict_arp: true')
+  })
+
   test('does not write into a directory that has files', async () => {
     using repo = repository({ [FILE]: C, 'inventory/lab/hosts.yaml': 'mine' })
     expect((await slipway(repo.folder, ['export', 'kubespray'])).status).toBe(1)
@@ -104,6 +123,25 @@ describe('import', () => {
       expect(out).toContain(text)
     expect(out + repo.read(FILE)).not.toContain('hunter2')
     expect(repo.read(FILE)).toContain('mtu: 1440')
+  })
+
+  test('takes no credential and no other cluster in the directory for hosts, and names a skipped .ini', async () => {
+    using repo = repository({
+      'lab/nodes.yml': 'kube_control_plane:\n  hosts: cp\n',
+      'lab/inventory.ini': '[kube_control_plane]\nsample\n',
+      'lab/credentials/kubeadm_certificate_key.creds': 'hunter2\n',
+      'lab/old/hosts': '[kube_node]\nretired\n',
+      'lab/old/group_vars/all.yml': '',
+    })
+    const { out } = await slipway(repo.folder, ['import', 'kubespray', 'lab'])
+    expect(out).toContain('inventory.ini was not read')
+    expect(repo.read(FILE)).toContain('name: cp')
+    expect(out + repo.read(FILE)).not.toMatch(/hunter2|sample|retired/)
+  })
+
+  test("Kubespray's own groups do not outrank the user's", () => {
+    const variables = { 'group_vars/kube_node.yml': 'ansible_user: a\n', 'group_vars/pis.yml': 'ansible_user: b\n' }
+    expect(convert(`${ONE_HOST}[kube_node]\nw\n[pis]\nw\n`, variables).spec.machines[1]).toMatchObject({ user: 'b' })
   })
 
   test('classifies each variable, and evaluates no Jinja', () => {
@@ -160,6 +198,11 @@ ansible_user: !vault |
     ['a range that is too long', `${ONE_HOST}w[1:9999999999]\n`],
     ['a backward range', `${ONE_HOST}w[3:1]\n`],
     ['a cycle of groups', `${ONE_HOST}[a:children]\nb\n[b:children]\na\n`],
+    ['variables of a misspelled group', `${ONE_HOST}[kube_nodes:vars]\na=1\n`],
+    ['a misspelled child', `${ONE_HOST}[kube_node:children]\nworkers\n`],
+    ['a range with unequal ends', `${ONE_HOST}w[01:3]\n`],
+    ['a script', `#!/bin/sh\n${ONE_HOST}`],
+    ['a plugin', 'plugin: community.general.proxmox\nkube_control_plane: { hosts: cp }\n'],
     ['invalid YAML', 'all:\n  hosts: [\n'],
     ['a circular alias', 'all:\n  children: &a\n    b: { children: *a }\n'],
   ])('rejects an inventory with %s', (_, text) => {

@@ -9,6 +9,7 @@ import { nextVm } from '../../init/next-vm.ts'
 import { type ParsedCluster, readClusters, type Workspace } from '../../workspace/clusters.ts'
 import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'
 import { knownHostKey } from '../../workspace/known-host-key.ts'
+import { resolveSshLogin } from '../../workspace/ssh-config.ts'
 import { spellingOf } from '../../../core/spec/normalize/spelling.ts'
 import { size } from '../../../core/spec/notation.ts'
 import { mebibytes } from '../../../core/spec/quantity.ts'
@@ -63,7 +64,7 @@ export const nodeAdd: CommandSpec<AddOptions> = {
     }),
 }
 
-function hostFields({ options, globals, terminal }: Call<AddOptions>, target: string): Entry {
+function hostFields({ options, globals, terminal, printError }: Call<AddOptions>, target: string): Entry {
   const vmOption = (['id', 'address', 'node', 'cores', 'memory', 'disk'] as const).find((name) => name in options)
   if (vmOption !== undefined)
     throw badOption(`--${vmOption} is for a VM, but --host adds an existing host`, `Remove --${vmOption}.`)
@@ -72,7 +73,14 @@ function hostFields({ options, globals, terminal }: Call<AddOptions>, target: st
     globals.knownHosts === undefined
       ? undefined
       : resolvePath(globals.knownHosts, terminal.cwd, terminal.environment['HOME'])
-  return { host, user, port: numeric(port), hostKey: options.hostKey ?? knownHostKey(host, file, Number(port ?? 22)) }
+  const login = resolveSshLogin({ host, user, port: port === undefined ? undefined : Number(port) })
+  if (login.note !== undefined) printError(`! ${login.note}\n`)
+  return {
+    host: login.address,
+    user: login.user,
+    port: port === undefined && login.port === 22 ? undefined : login.port,
+    hostKey: options.hostKey ?? knownHostKey(login, file),
+  }
 }
 
 async function vmFields(

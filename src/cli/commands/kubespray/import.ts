@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import { parseClusterSpec } from '../../../blueprint/spec.ts'
-import { importKubespray as convert } from '../../../core/kubespray/import.ts'
+import { importKubespray as convert, type KnownLogin } from '../../../core/kubespray/import.ts'
 import { clusterFile } from '../../../core/layout.ts'
 import { Problem } from '../../../core/model/problem.ts'
 import { visible } from '../../../core/report/escape.ts'
@@ -13,6 +13,7 @@ import { table } from '../../output/table.ts'
 import { readInventoryFiles } from '../../workspace/ansible-inventory.ts'
 import { NO_ORIGIN, resolveWorkingDirectory } from '../../workspace/clusters.ts'
 import { knownHostKey } from '../../workspace/known-host-key.ts'
+import { type Destination, resolveSshLogin } from '../../workspace/ssh-config.ts'
 
 const ENGINES: readonly EngineName[] = ['flux', 'argocd', 'fleet']
 /** In the order printed. What needs attention comes last, next to the prompt. */
@@ -65,7 +66,7 @@ export const importKubespray: CommandSpec<Options> = {
     const { text, variables, notes } = convert(files, {
       name,
       engine,
-      hostKey: (host, port) => trustedKey(host, port, hostKeys),
+      login: (destination) => knownLogin(destination, hostKeys),
     })
     mkdirSync(dirname(target), { recursive: true })
     writeFileSync(target, text, { flag: 'wx' })
@@ -88,10 +89,15 @@ function usage(what: string, remedy: string): Problem {
   return new Problem({ code: 'cli.usage', what, remedy, retry: 'never' })
 }
 
-/** A missing key is left for validation to report, together with all other edits. */
-function trustedKey(host: string, port: number, file: string | undefined): string | undefined {
+/** A missing key or an unusable alias is left for validation to report, together with all other edits. */
+function knownLogin(destination: Destination, file: string | undefined): KnownLogin | undefined {
+  const login = unlessProblem(() => resolveSshLogin(destination))
+  return login && { ...login, hostKey: unlessProblem(() => knownHostKey(login, file)) }
+}
+
+function unlessProblem<T>(read: () => T): T | undefined {
   try {
-    return knownHostKey(host, file, port)
+    return read()
   } catch (error) {
     if (error instanceof Problem) return undefined
     throw error
