@@ -7,6 +7,8 @@ import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
+import { WIRE_LIMITS } from '../../src/core/model/wire.ts'
+import { isSudoProblem } from '../clients/ssh/sudo.ts'
 import { inspectGpus } from '../host/gpu/inspect.ts'
 import { HOST_FORMAT_FILE } from '../host/state-format.ts'
 import { targetOf } from '../host/ssh-target.ts'
@@ -85,10 +87,15 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
     }
   } catch (error) {
     if (error instanceof Problem && error.code === 'ssh.login') return LOGIN_REFUSED
+    if (isSudoProblem(error)) return { ...UNREACHABLE, sudoProblem: sudoFacts(error) }
     // The step that needs the host reports why it is unreachable.
     if (error instanceof Problem && !FORMAT_PROBLEMS.has(error.code)) return UNREACHABLE
     throw error
   }
+}
+
+function sudoFacts({ code, what, remedy = '' }: Problem): NonNullable<HostFacts['sudoProblem']> {
+  return { code, what: what.slice(0, WIRE_LIMITS.text), remedy: remedy.slice(0, WIRE_LIMITS.text) }
 }
 
 /** Parses the output of `mounted_disks`. */
@@ -169,6 +176,7 @@ function parseHostFacts(stdout: string, mark: string | undefined): Omit<HostFact
     ...datastore(text('datastore')),
     ...(/^(true|false)$/.test(text('encrypted')) ? { secretsEncryption: text('encrypted') === 'true' } : {}),
     ...(owner === mark && reported.get('shared-token') === 'yes' ? { sharedK3sToken: true } : {}),
+    ...(owner === mark && reported.get('swap') === 'yes' ? { swap: true } : {}),
     ...(owner === mark && reported.get('joining') === 'yes' ? { joining: true } : {}),
     ...(text('upgrading') === '' ? {} : { upgrading: text('upgrading') }),
   }

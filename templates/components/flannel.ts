@@ -1,19 +1,44 @@
 import { digest } from '../../src/core/canonical.ts'
-import { environmentOf } from '../../src/core/distributions/index.ts'
+import { environmentOf, isBundled } from '../../src/core/distributions/index.ts'
+import type { EarlierComponent } from '../../src/core/model/blueprint.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { BuiltSpec, Flannel } from '../../src/core/spec/cluster-spec.ts'
+import { withValues } from '../../src/core/values.ts'
 
 /** The CNI plugin version for Flannel 0.28. */
 const CNI_PLUGIN_VERSION = 'v1.9.1-flannel2'
 const NAMESPACE = 'kube-flannel'
 const LABELS = { app: 'flannel', 'k8s-app': 'flannel', tier: 'node' }
 
+/**
+ * Without it, flanneld takes the interface of the default route, which may not reach the other nodes. It reads each of
+ * its flags from such a variable, and `--iface` also accepts an address.
+ */
+const NODE_INTERFACE = { name: 'FLANNELD_IFACE', valueFrom: { fieldRef: { fieldPath: 'status.hostIP' } } }
+
 /** Flannel as a DaemonSet, on the same pod network that kubeadm was configured with. */
 export function flannel(spec: BuiltSpec, cni: Flannel): Component {
+  const isChosenByUser = cni.interface !== undefined || /iface|public.ip/i.test(JSON.stringify(spec.network.cni.values ?? {}))
+  return component(spec, cni, isChosenByUser ? [] : [NODE_INTERFACE])
+}
+
+/** Flannel as it was before it followed the node's address. */
+export function earlierFlannel(spec: BuiltSpec): readonly EarlierComponent[] {
+  const { cni } = spec.network
+  if (cni.kind !== 'flannel' || isBundled(spec, 'flannel')) return []
+  const earlier = { component: withValues(component(spec, cni, []), cni.values) }
+  // A VM has one interface, so the fix makes no difference to it.
+  if (spec.machines.every(({ kind }) => kind === 'vm')) return [earlier]
+  const note =
+    "Flannel uses the interface of each node's default route until it is next updated. If a node's address is on another interface, set `network.cni.interface`"
+  return [{ ...earlier, note }]
+}
+
+function component(spec: BuiltSpec, cni: Flannel, environment: readonly object[]): Component {
   return {
     name: 'flannel',
     namespace: NAMESPACE,
-    source: { from: 'objects', version: cni.version, objects: objects(spec, cni) },
+    source: { from: 'objects', version: cni.version, objects: objects(spec, cni, environment) },
     waitsFor: [],
     owner: 'runner',
     stateful: false,
@@ -21,7 +46,7 @@ export function flannel(spec: BuiltSpec, cni: Flannel): Component {
   }
 }
 
-function objects(spec: BuiltSpec, cni: Flannel): readonly KubeObject[] {
+function objects(spec: BuiltSpec, cni: Flannel, environment: readonly object[]): readonly KubeObject[] {
   const backend = { vxlan: { Type: 'vxlan' }, 'host-gw': { Type: 'host-gw' }, wireguard: { Type: 'wireguard' } }[
     cni.backend
   ]
@@ -74,12 +99,12 @@ function objects(spec: BuiltSpec, cni: Flannel): readonly KubeObject[] {
       metadata: { name: 'kube-flannel-cfg', namespace: NAMESPACE, labels: LABELS },
       data: config,
     },
-    daemonSet(cni, digest(config)),
+    daemonSet(cni, digest(config), environment),
   ]
 }
 
 /** flanneld reads its configuration only at startup, so an annotation with its digest rolls the pods on a change. */
-function daemonSet(cni: Flannel, configDigest: string): KubeObject {
+function daemonSet(cni: Flannel, configDigest: string, environment: readonly object[]): KubeObject {
   const image = `ghcr.io/flannel-io/flannel:v${cni.version}`
   return {
     apiVersion: 'apps/v1',
@@ -137,6 +162,7 @@ function daemonSet(cni: Flannel, configDigest: string): KubeObject {
                 { name: 'POD_NAMESPACE', valueFrom: { fieldRef: { fieldPath: 'metadata.namespace' } } },
                 { name: 'EVENT_QUEUE_DEPTH', value: '5000' },
                 { name: 'CONT_WHEN_CACHE_NOT_READY', value: 'false' },
+                ...environment,
               ],
               resources: { requests: { cpu: '100m', memory: '50Mi' } },
               securityContext: { privileged: false, capabilities: { add: ['NET_ADMIN', 'NET_RAW'] } },

@@ -13,7 +13,7 @@ import { cephfs } from './cephfs.ts'
 import { certManager } from './cert-manager.ts'
 import { cilium, ciliumLoadBalancer, earlierCilium, hubbleMonitor } from './cilium.ts'
 import { dnsAdvisories, externalDns } from './external-dns.ts'
-import { flannel } from './flannel.ts'
+import { earlierFlannel, flannel } from './flannel.ts'
 import { admins } from './framework/admins.ts'
 import { argocdRoutes } from './framework/argocd-route.ts'
 import { withCniValues, withValuesSetting } from './framework/chart-values.ts'
@@ -119,7 +119,7 @@ function builtInComponents(spec: ClusterSpec): readonly Component[] {
 }
 
 export function earlierComponentsOf(spec: ClusterSpec): readonly EarlierComponent[] {
-  return spec.imported === undefined ? earlierCilium(spec) : []
+  return spec.imported === undefined ? [...earlierCilium(spec), ...earlierFlannel(spec)] : []
 }
 
 export function advisoriesOf(spec: ClusterSpec, components: readonly Component[]): readonly Advisory[] {

@@ -17,6 +17,8 @@ const HOST_FIXES = [
   { id: 'snapshot-sunday', description: 'write Sunday as 0 in the K3s snapshot schedule' },
   { id: 'k3s-nvidia-handler', description: 'add the runtime handler for pods with `runtimeClassName: nvidia`' },
   { id: 'pod-search-domain', description: "keep the Proxmox node's search domain away from pods" },
+  { id: 'swap-service', description: 'turn off swap that a service enables at boot' },
+  { id: 'k3s-flannel-interface', description: "run Flannel on the interface that has the node's address" },
 ] as const
 
 /** The fixes that a recipe includes. */

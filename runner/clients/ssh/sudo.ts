@@ -6,9 +6,13 @@ import type { RemoteResult } from '../remote.ts'
 import { readSecretFile } from '../secret-file.ts'
 
 /** Denial messages of sudo and of sudo-rs, which Ubuntu has used since 25.10. */
-const REFUSED = /^sudo(?:-rs)?: .*(is required|not allowed|not in the sudoers|can't do that)/m
+const REFUSED =
+  /^(?:sudo(?:-rs)?: .*(?:is required|not allowed|not in the sudoers|can't do that)|Sorry, user \S+ (?:is not allowed|may not run)|\S+ is not in the sudoers)/m
 const NOT_A_SUDOER = /not allowed|not in the sudoers|can't do that|may not run sudo/
-const NOT_INSTALLED = 127
+const NEEDS_TERMINAL = /^sudo: sorry, you must have a tty/m
+/** env's own message is in the user's language, with that language's quotation marks. */
+const NOT_FOUND = /^env: \W*sudo\b/m
+const NOT_FOUND_STATUS = 127
 
 /** LC_ALL=C keeps sudo's messages in English, so that they can be recognized. */
 const SUDO = 'env LC_ALL=C sudo'
@@ -58,16 +62,49 @@ export function sudoWith(entries: RunnerConfig['sudo'] = []): Elevate {
   }
 }
 
-/** @throws Problem `ssh.no-sudo` if sudo refused to run the command. */
-export function assertSudoAllowed({ user, machine }: SshTarget, { exit, stderr }: RemoteResult): void {
-  if (user === 'root' || exit !== 1 || !REFUSED.test(stderr)) return
-  throw new Problem({
-    code: 'ssh.no-sudo',
+/** @throws Problem `ssh.no-sudo` if sudo is missing or refused to run the command. */
+export function assertSudoAllowed(target: SshTarget, result: RemoteResult): void {
+  if (target.user === 'root') return
+  const cause = unusableSudo(target, result) ?? missingPassword(target, result)
+  if (cause !== undefined) throw new Problem({ code: 'ssh.no-sudo', ...cause, where: target.machine, retry: 'never' })
+}
+
+/** True if the login worked, but its user could not become root. */
+export function isSudoProblem(error: unknown): error is Problem {
+  return error instanceof Problem && ['ssh.no-sudo', 'ssh.sudo-password'].includes(error.code)
+}
+
+interface Cause {
+  readonly what: string
+  readonly remedy: string
+}
+
+/** The faults that no password can fix. */
+function unusableSudo({ user, machine }: SshTarget, { exit, stderr }: RemoteResult): Cause | undefined {
+  // Debian's installer leaves sudo out if root has a password.
+  if (exit === NOT_FOUND_STATUS && NOT_FOUND.test(stderr))
+    return {
+      what: `sudo is not installed on ${machine}, so ${user} cannot become root`,
+      remedy: `Set \`user: root\` for ${machine}, or run as root there: apt-get install sudo && ${allowWithoutPassword(user)}`,
+    }
+  if (exit === 1 && NEEDS_TERMINAL.test(stderr))
+    return {
+      what: `sudo on ${machine} requires a terminal`,
+      remedy: `Add \`Defaults:${user} !requiretty\` with visudo on ${machine}.`,
+    }
+  return undefined
+}
+
+function missingPassword({ user, machine }: SshTarget, { exit, stderr }: RemoteResult): Cause | undefined {
+  if (exit !== 1 || !REFUSED.test(stderr)) return undefined
+  return {
     what: `${user} cannot use sudo on ${machine} without a password`,
-    where: machine,
-    remedy: `Name a password file under \`sudo\` in runner.yaml, or run as root on ${machine}: echo '${user} ALL=(ALL) NOPASSWD:ALL' > /etc/sudoers.d/slipway`,
-    retry: 'never',
-  })
+    remedy: `Name a password file under \`sudo\` in runner.yaml, or run as root on ${machine}: ${allowWithoutPassword(user)}`,
+  }
+}
+
+function allowWithoutPassword(user: string): string {
+  return `echo '${user} ALL=(ALL) NOPASSWD:ALL' > /etc/sudoers.d/slipway`
 }
 
 function readPassword({ machine }: SshTarget, file: string): string {
@@ -85,10 +122,14 @@ function readPassword({ machine }: SshTarget, file: string): string {
 }
 
 /** sudo's own output is not quoted, because a PAM module may echo what it read. */
-function passwordProblem({ user, machine }: SshTarget, file: string, { exit, stderr }: RemoteResult): Problem {
-  const [what, remedy] =
-    exit === NOT_INSTALLED || NOT_A_SUDOER.test(stderr)
-      ? [`${user} may not use sudo on ${machine}`, `Install sudo on ${machine} and add ${user} to the group sudo.`]
-      : [`sudo on ${machine} rejected the password of ${user}`, `Write the current password to ${file} on the runner.`]
-  return new Problem({ code: 'ssh.sudo-password', what, where: machine, remedy, retry: 'never' })
+function passwordProblem(target: SshTarget, file: string, result: RemoteResult): Problem {
+  const { user, machine } = target
+  const denial = NOT_A_SUDOER.test(result.stderr)
+    ? { what: `${user} may not use sudo on ${machine}`, remedy: `Add ${user} to the group sudo on ${machine}.` }
+    : {
+        what: `sudo on ${machine} rejected the password of ${user}`,
+        remedy: `Write the current password to ${file} on the runner.`,
+      }
+  const cause = unusableSudo(target, result) ?? denial
+  return new Problem({ code: 'ssh.sudo-password', ...cause, where: machine, retry: 'never' })
 }

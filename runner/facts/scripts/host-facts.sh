@@ -32,6 +32,12 @@ if [ -d /var/lib/rancher/k3s/server/db ] && [ -r /etc/rancher/k3s/config.yaml ];
 fi
 if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e /etc/rancher/k3s/agent-token ]; then echo shared-token=yes; fi
 if [ -e /etc/kubernetes/manifests/kube-vip.yaml ]; then echo "vip=$(sha256sum < /etc/kubernetes/manifests/kube-vip.yaml)"; fi
+swap=
+if [ -r /proc/swaps ]; then { read -r swap; read -r swap; } < /proc/swaps; fi
+for unit in dphys-swapfile zramswap zram-config; do
+  if [ -e "/etc/systemd/system/multi-user.target.wants/$unit.service" ]; then swap=$unit; fi
+done
+if [ -n "$swap" ]; then echo swap=yes; fi
 source ./feature-gates.sh
 source ./oidc.sh
 source ../../host/scripts/containerd/directories.sh

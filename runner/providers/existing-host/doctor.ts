@@ -1,3 +1,4 @@
+import { isSudoProblem } from '../../clients/ssh/sudo.ts'
 import { tryScript } from '../../host/run-script.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -56,6 +57,7 @@ async function hostFinding(host: ExistingHost, lan: Lan): Promise<Finding> {
       what: `${host.user}@${place}: the test command exited with status ${result.exit}`,
     }
   } catch (error) {
+    if (isSudoProblem(error)) return { about, state: 'problem', what: error.what, remedy: error.remedy ?? '' }
     if (!(error instanceof Problem) || error.code !== 'ssh.login') throw error
     const { publicKey } = await lan.keys.site()
     const mayBeLost = lan.keys.kubeconfig() === undefined

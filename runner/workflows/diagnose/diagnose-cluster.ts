@@ -108,6 +108,8 @@ function nodeFault(
       what: `${name} refuses the runner's SSH login`,
       remedy: "Add `site/key.pub` from the runner's state directory to `~/.ssh/authorized_keys` there.",
     }
+  if (host?.sudoProblem !== undefined)
+    return { about, state, what: host.sudoProblem.what, remedy: host.sudoProblem.remedy }
   if (host?.reachable !== true)
     return {
       about,

@@ -149,11 +149,14 @@ export function splitLeadingFlags(
   return { flags: own.flags, values: own.values, rest: argv.slice(argv[at] === '--' ? at + 1 : at) }
 }
 
-const env: Program = (call) => {
+const env: Program = async (call) => {
   const at = call.argv.findIndex((word) => !/^\w+=/.test(word))
   if (at < 0 || call.argv[at]!.startsWith('-')) return err('env: only `env NAME=VALUE… COMMAND` is simulated\n', 125)
   const set = call.argv.slice(0, at).map((word) => word.split(/=(.*)/s, 2))
-  return call.run({ script: quoteAll(call.argv.slice(at)), env: { ...call.env, ...Object.fromEntries(set) } })
+  const command = call.argv.slice(at)
+  const result = await call.run({ script: quoteAll(command), env: { ...call.env, ...Object.fromEntries(set) } })
+  const isMissing = result.exit === 127 && result.stderr.includes(`${command[0]}: command not found`)
+  return isMissing ? err(`env: ‘${command[0]}’: No such file or directory\n`, 127) : result
 }
 
 /** `nohup`, `setsid`, `nice`, `ionice`, `stdbuf`: run the rest of the line. */

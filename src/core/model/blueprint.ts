@@ -49,8 +49,8 @@ export interface Advisory {
 /** A runner-owned component as an earlier release built it from the same spec. A cluster that has it keeps it. */
 export interface EarlierComponent {
   readonly component: Component
-  /** The plan note about the fix that it lacks. */
-  readonly note: string
+  /** The plan note about the fix that it lacks. Absent if the fix makes no difference to this cluster. */
+  readonly note?: string
 }
 
 /**

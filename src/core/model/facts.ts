@@ -160,6 +160,8 @@ export interface HostFacts {
   readonly reachable: boolean
   /** The host rejects the runner's SSH key, or is a VM that was created for another runner's. */
   readonly loginRefused?: true
+  /** The host accepts the login, but its user cannot become root. It is not `reachable`. */
+  readonly sudoProblem?: { readonly code: string; readonly what: string; readonly remedy: string }
   /** The recorded host key that the host presented. */
   readonly hostKey?: string
   /** The SSH login that was used. Needed to plan the machine's removal from the spec. */
@@ -186,6 +188,8 @@ export interface HostFacts {
     /** They come from the configuration that the host had before Slipway, and apply if the spec names none. */
     readonly inherited?: true
   }
+  /** A node has swap on, or a service that turns it on at boot. */
+  readonly swap?: true
   /** The datastore of a K3s server. */
   readonly datastore?: 'etcd' | 'sqlite'
   /** Whether a K3s server encrypts Secrets at rest. */

@@ -280,6 +280,14 @@ export const FactsJson = z.strictObject({
         .strictObject({
           reachable: z.boolean(),
           loginRefused: z.literal(true).optional(),
+          sudoProblem: z
+            .strictObject({
+              code: z.string().max(100),
+              what: z.string().max(WIRE_LIMITS.text),
+              remedy: z.string().max(WIRE_LIMITS.text),
+            })
+            .optional(),
+          swap: z.literal(true).optional(),
           hostKey: z.string().max(1000).optional(),
           login: z.strictObject({ address: z.string().max(63), port: z.int(), user: z.string().max(63) }).optional(),
           os: z

@@ -36,9 +36,11 @@ export function chooseRecipe(context: PlanContext, view: MachineView): RecipeCho
   const deferrable = runsKubernetes(view) && !needsUpgrade(context, view)
   const earlier = deferrable ? context.blueprint.earlierRecipes(view.machine.name) : []
   const unchanged = earlier.find((one) => recipeDigest(one.recipe) === observed)
-  if (unchanged !== undefined) return { ...unchanged, change: 'none' }
+  // With swap, the kubelet would not survive a reboot. The fix for that restarts nothing, so it does not wait.
+  if (unchanged !== undefined && view.host?.swap !== true) return { ...unchanged, change: 'none' }
   const extended = [current, ...earlier].find((one) => isAdditive(one.recipe, observed))
-  return extended === undefined ? { ...current, change: 'full' } : { ...extended, change: 'additive' }
+  if (extended !== undefined) return { ...extended, change: 'additive' }
+  return unchanged === undefined ? { ...current, change: 'full' } : { ...unchanged, change: 'none' }
 }
 
 /** Digests that the runner must also accept on a node whose host could not be inspected for this plan. */

@@ -112,9 +112,13 @@ function unreachableHostNotes({ machines }: PlanContext): readonly string[] {
       !view.skipped &&
       !isMember(view) &&
       view.host?.reachable === false &&
+      view.host.sudoProblem === undefined &&
       !refusing.includes(view),
   )
   return [
+    ...machines.flatMap(({ host }) =>
+      host?.sudoProblem === undefined ? [] : [`${host.sudoProblem.what}. \`slipway doctor\` prints the remedy`],
+    ),
     ...(refusing.length === 0
       ? []
       : [

@@ -18,6 +18,7 @@ import type { HostFixes } from '../host-fixes.ts'
 import { hostFirewall } from '../common/firewall.ts'
 import { AUTOMATIC_UPDATES, maskedUnits, systemSettings } from '../common/system.ts'
 import { k3sFirewall } from './firewall.ts'
+import { findsFlannelInterface, flannelInterfaceScript } from './flannel-interface.ts'
 import { k3sUnit, tailnetDropIn } from './unit.ts'
 import { modules, SYSCTLS } from '../common/kernel.ts'
 import { kubeVipDaemonSet } from '../common/kube-vip.ts'
@@ -143,6 +144,7 @@ function files(spec: BuiltSpec, kubernetes: K3s, machine: Machine, fixes: HostFi
   const unit = unitOf(server)
   const { tailnet, embeddedRegistry } = kubernetes
   const registries = registriesOf(spec, embeddedRegistry, fixes)
+  const findsInterface = findsFlannelInterface(spec, kubernetes, machine, fixes)
   return [
     {
       path: `${CONFIG_DIRECTORY}/config.yaml`,
@@ -180,9 +182,10 @@ function files(spec: BuiltSpec, kubernetes: K3s, machine: Machine, fixes: HostFi
     {
       path: `/etc/systemd/system/${unit}`,
       mode: '0644',
-      content: k3sUnit(server ? 'server' : 'agent', fixes),
+      content: k3sUnit(server ? 'server' : 'agent', fixes, findsInterface),
       restarts: [unit],
     },
+    ...(findsInterface ? [flannelInterfaceScript(machine, unit)] : []),
     ...podDnsFiles(podResolvConf(spec, machine, fixes), unit),
     ...cloudInitFiles(machine),
   ]

@@ -1,12 +1,16 @@
 import { NODE_ADDRESS_FILE } from '../../../src/core/distributions/k3s/tailnet.ts'
 import type { HostFixes } from '../host-fixes.ts'
+import { FIND_INTERFACE, FLANNEL_ENVIRONMENT } from './flannel-interface.ts'
 
 /**
  * The K3s unit as upstream's installer writes it. All settings are in `config.yaml`, because a command-line flag would
  * replace a whole list from the file.
  * @see https://github.com/k3s-io/k3s/blob/master/install.sh (create_systemd_service_file)
+ * @param findsInterface - Adds the only flag: Flannel's interface. systemd reads an `EnvironmentFile` before each command.
  */
-export function k3sUnit(role: 'server' | 'agent', fixes: HostFixes): string {
+export function k3sUnit(role: 'server' | 'agent', fixes: HostFixes, findsInterface: boolean): string {
+  const start = `ExecStart=/usr/local/bin/k3s ${role}`
+  const lookup = `ExecStartPre=/bin/sh ${FIND_INTERFACE}\nEnvironmentFile=-${FLANNEL_ENVIRONMENT}`
   const name = role === 'server' ? 'k3s' : 'k3s-agent'
   return `[Unit]
 Description=Lightweight Kubernetes
@@ -34,7 +38,7 @@ Restart=always
 RestartSec=5s
 ExecStartPre=-/sbin/modprobe br_netfilter
 ExecStartPre=-/sbin/modprobe overlay
-ExecStart=/usr/local/bin/k3s ${role}
+${findsInterface ? `${lookup}\n${start} $FLANNEL_ARGS` : start}
 `
 }
 

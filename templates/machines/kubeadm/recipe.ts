@@ -13,6 +13,7 @@ import { kubeletFiles } from './kubelet.ts'
 import { packages, repositories } from './packages.ts'
 import { podDnsFiles, podResolvConf } from '../common/pod-dns.ts'
 import { reservationOf } from '../common/reserved.ts'
+import { swapFiles } from './swap.ts'
 
 /** The host recipe for a kubeadm node on Debian or Ubuntu. */
 export function hostRecipe(
@@ -40,6 +41,7 @@ export function hostRecipe(
       ...kubeletFiles(kubernetes, machine, reserved, resolvConf),
       ...podDnsFiles(resolvConf, 'kubelet.service'),
       ...cloudInitFiles(machine),
+      ...swapFiles(machine, fixes),
     ],
     services: [
       { unit: crio ? 'crio.service' : 'containerd.service', state: 'enabled' },

@@ -33,3 +33,15 @@ test('a running cluster gets a plan with a note about the machine that refuses t
   const notes = planOf(spec, refusing(running, 'desk')).notes?.filter((note) => note.includes('desk ('))
   expect(notes).toEqual([expect.stringContaining('login is refused')])
 })
+
+test('a host whose user cannot become root stops the plan that adds it, and is a note once it is a node', () => {
+  const sudoProblem = { code: 'ssh.no-sudo', what: 'sudo is not installed on desk', remedy: 'Install it.' }
+  const withoutSudo = (facts: Facts): Facts => ({
+    ...facts,
+    machines: { ...facts.machines, desk: { host: { reachable: false, kubeadm: 'none', sudoProblem } } },
+  })
+  const running = (of: typeof spec) => applied(planOf(of), noFacts('home'))
+  expect(codes(withoutSudo(noFacts('home')))).toEqual(['ssh.no-sudo'])
+  expect(codes(withoutSudo(running(homeSpec({ machines: [controlPlane] }))))).toEqual(['ssh.no-sudo'])
+  expect(planOf(spec, withoutSudo(running(spec))).notes).toContainEqual(expect.stringContaining(sudoProblem.what))
+})

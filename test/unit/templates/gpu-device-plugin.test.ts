@@ -85,7 +85,7 @@ test('pods that name the RuntimeClass have a handler with the operator too', () 
   })
   expect(nvidiaFiles(operator(K3S))).toMatchObject([{ content: expect.stringContaining('runtimes.nvidia]') }])
   // A running K3s node keeps its recipe until something else restarts it.
-  expect(JSON.stringify(machinesOf(operator(K3S)).earlierRecipes('gpu-1')[0]?.recipe)).not.toContain('nvidia')
+  expect(JSON.stringify(machinesOf(operator(K3S)).earlierRecipes('gpu-1').at(-1)?.recipe)).not.toContain('nvidia')
   const withoutNri = operator(kubeadm('containerd', '1.7.28'))
   expect(handlers(withoutNri)).toEqual([])
   expect(component(withoutNri, 'gpu-operator')?.source).toMatchObject({ values: { cdi: { nriPluginEnabled: false } } })

@@ -43,10 +43,7 @@ describe.each([
     const chosen: BuiltSpec = { ...spec, providers: Object.fromEntries(providers) }
     const recipe = blueprint(chosen).recipes['w-1']
     expect(JSON.stringify(recipe)).not.toContain('resolv')
-    expect(
-      blueprint(spec)
-        .earlierRecipes?.('w-1')
-        .map((earlier) => earlier.recipe),
-    ).toContainEqual(recipe)
+    const [waiting, own] = [spec, chosen].map((one) => blueprint(one).earlierRecipes('w-1').at(-1)!.recipe)
+    expect(waiting).toEqual(own)
   })
 })

@@ -8,7 +8,7 @@ import { engineHosts } from '../gitops.ts'
 import { checkRemainingCapacity } from './capacity.ts'
 import { checkCiliumUpgrade } from './cilium.ts'
 import { checkImmutableSettings } from './immutable.ts'
-import { checkLogins } from './login.ts'
+import { checkLogins, checkSudo } from './login.ts'
 import { checkDiskMounts, checkGpuDrivers, checkMachine } from './machines.ts'
 import { notSupported } from './problems.ts'
 import { checkQuorum } from './quorum.ts'
@@ -19,7 +19,7 @@ import { isInThisCluster } from '../../model/membership.ts'
 
 /** Returns every problem that prevents a plan. */
 export function preflight(context: PlanContext): readonly ProblemFields[] {
-  const refused = checkLogins(context)
+  const refused = [...checkLogins(context), ...checkSudo(context)]
   // The other checks would draw conclusions from machines that could not be inspected.
   if (refused.length > 0) return refused
   return [

@@ -1,5 +1,5 @@
 import type { ProblemFields } from '../../model/problem.ts'
-import { getOwn, type PlanContext } from '../context.ts'
+import { getOwn, isMember, type PlanContext } from '../context.ts'
 import { listNames } from '../name-list.ts'
 
 /** What to do about machines that refuse a runner which has no credentials for their cluster. */
@@ -26,4 +26,15 @@ export function checkLogins({ spec, facts, machines }: PlanContext): readonly Pr
       retry: 'later',
     },
   ]
+}
+
+/** The run would stop at a new host whose user cannot become root. For a node it is only a note, as if it were offline. */
+export function checkSudo({ facts, machines }: PlanContext): readonly ProblemFields[] {
+  // Without the API, nodes cannot be told from new hosts.
+  if (facts.apiSilent === true) return []
+  return machines.flatMap((view) => {
+    const problem = view.host?.sudoProblem
+    const isNewHost = view.presence === 'preexisting' && !view.machine.optional && !isMember(view)
+    return problem !== undefined && isNewHost ? [{ ...problem, where: view.machine.name, retry: 'later' } as const] : []
+  })
 }

@@ -78,7 +78,9 @@ const flannel = z.strictObject({
       'An exact patch of a supported minor version. With only a minor, or no version, an existing cluster stays on its running version and a new cluster gets the default.',
     ),
   backend: z.enum(['vxlan', 'host-gw', 'wireguard']).default('vxlan').describe('How packets travel between nodes.'),
-  interface: interfaceName.optional().describe('Interface to use on machines that have several.'),
+  interface: interfaceName
+    .optional()
+    .describe("Interface to use on every machine. By default, the one with the machine's address."),
   values: manifestPatches,
 })
 

@@ -143,6 +143,17 @@ describe('failures', () => {
     })
   })
 
+  test('reports that sudo is not installed, but not for a script that lacks another command', async () => {
+    await using host = await bareHost()
+    expect(await host.remote.run(host.target, 'absent', {}, WITHIN)).toMatchObject({ exit: 127 })
+    await host.world.hosts.runAsRoot('n-1', 'rm /usr/bin/sudo')
+    await expect(host.remote.run(host.target, 'true', {}, WITHIN)).rejects.toMatchObject({
+      code: 'ssh.no-sudo',
+      what: expect.stringContaining('not installed'),
+      retry: 'never',
+    })
+  })
+
   test('stops waiting when aborted', async () => {
     await using host = await bareHost()
     const stop = new AbortController()

@@ -53,6 +53,12 @@ test("a leaving host's firewall is opened to new machines, and a failure does no
   expect(context.progress).toHaveBeenCalledWith(expect.stringContaining('could not open the firewall of cp-1'))
 })
 
+test('the plan names a missing sudo', async () => {
+  await using site = await simulatedSite({ machines: [CP_1], user: 'ada', prepared: false, cni: '{ kind: flannel }' })
+  await site.world.hosts.runAsRoot('cp-1', 'rm /usr/bin/sudo')
+  expect((await site.changed((text) => text).plan()).problems).toMatchObject([{ code: 'ssh.no-sudo', where: 'cp-1' }])
+})
+
 const asWorkstation = (text: string) => text.replace(/( +)role: control-plane/, '$&\n$1workstation: true')
 const state = async (site: Site) =>
   (
