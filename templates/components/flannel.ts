@@ -18,7 +18,8 @@ const NODE_INTERFACE = { name: 'FLANNELD_IFACE', valueFrom: { fieldRef: { fieldP
 
 /** Flannel as a DaemonSet, on the same pod network that kubeadm was configured with. */
 export function flannel(spec: BuiltSpec, cni: Flannel): Component {
-  const isChosenByUser = cni.interface !== undefined || /iface|public.ip/i.test(JSON.stringify(spec.network.cni.values ?? {}))
+  const isChosenByUser =
+    cni.interface !== undefined || /iface|public.ip/i.test(JSON.stringify(spec.network.cni.values ?? {}))
   return component(spec, cni, isChosenByUser ? [] : [NODE_INTERFACE])
 }
 

@@ -105,7 +105,10 @@ test('the import reads INI values as Ansible does', () => {
     'it\'s' | "a\tb\.c" | r'a\tb' | u'a' | "open | 'a' b | 10.0.0.0/16 | 500m | 2Gi | 1-2 | a=b | 1; | `
   const lines = values.split('|').map((value, i) => `v${i}=${value.trim()}\n`)
   const host = String.raw`cp a="[1, 2]" b='"7"' c="7" d=x#y`
-  const { imported, ansible } = readBoth({ hosts: `[kube_control_plane]\r\n${host}\r\n[all:vars]\n${lines.join('')}` }, 'hosts')
+  const { imported, ansible } = readBoth(
+    { hosts: `[kube_control_plane]\r\n${host}\r\n[all:vars]\n${lines.join('')}` },
+    'hosts',
+  )
   expect(imported).toEqual(ansible)
 })
 

@@ -1,0 +1,75 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { addSwapService, addUplink } from '../../lab/host-variants.ts'
+import { missingForArtifacts, missingForLab } from '../../lab/requirements.ts'
+import { type BareHosts, openBareHosts } from './bare-hosts.ts'
+import { FILE, REPOSITORY, type RealEnvironment, realEnvironment } from './environment.ts'
+import { allTraffic, traffic } from './traffic.ts'
+
+const missing = missingForLab() ?? missingForArtifacts()
+const NAMES = ['cp-1', 'w-1']
+
+describe.skipIf(missing !== undefined)(`ordinary hosts${missing === undefined ? '' : ` (${missing})`}`, () => {
+  let site: RealEnvironment
+  let hosts: BareHosts
+  let spec: string
+  const worker = (script: string) => hosts.host('w-1').run(script)
+  const untilWorker = (what: string, script: string) => site.until(what, () => worker(script).catch(() => undefined))
+  const pods = () => traffic((script) => site.on(spec, 'cp-1', script))
+
+  beforeAll(async () => {
+    site = await realEnvironment({ kubernetes: ['1.36.3'] })
+    hosts = await openBareHosts(site, NAMES)
+    for (const name of NAMES) {
+      await hosts.host(name).run('cloud-init status --wait > /dev/null || true')
+      await addUplink(hosts.host(name))
+    }
+    await addSwapService(hosts.host('w-1'))
+    // The control plane has no sudo, and as root needs none.
+    const keys = '.ssh/authorized_keys'
+    await hosts.host('cp-1').run(`rm /usr/bin/sudo && install -D -m 600 ~admin/${keys} /root/${keys}`)
+    spec = hosts.spec().replace('user: admin', 'user: root')
+  })
+  afterAll(async () => {
+    await hosts?.[Symbol.asyncDispose]()
+    await site?.[Symbol.asyncDispose]()
+  })
+
+  test.each([
+    ['/usr/bin/sudo', 'sudo is not installed on w-1'],
+    ['/etc/sudoers.d/90-cloud-init-users', 'admin cannot use sudo on w-1 without a password'],
+  ])('without %s, the plan says that %s', async (path, message) => {
+    await worker(`mv ${path} /root/moved`)
+    try {
+      await expect(site.stepsLeft(spec)).rejects.toThrow(message)
+    } finally {
+      await worker(`mv /root/moved ${path}`)
+    }
+  })
+
+  test('pods reach each other although the default route is on another interface', async () => {
+    const pull = await site.openPullRequest({ [FILE]: spec })
+    await site.plan(pull)
+    await site.forge.merge(REPOSITORY, pull.number, 'ada')
+    expect(await site.run(pull)).toContain('### `home`: done')
+    expect(await pods()).toEqual(allTraffic(...NAMES))
+    expect(await worker('ip route show default')).toMatch(/^default via \S+ dev wan0/)
+    expect(await worker('ip -d link show flannel.1')).toContain(`local ${hosts.host('w-1').address} dev `)
+  })
+
+  test('the node survives a reboot in which a service enables swap', async () => {
+    await hosts.host('w-1').shutDown()
+    hosts.host('w-1').powerOn()
+    await hosts.host('w-1').waitForSsh()
+    // Only a running kubelet starts the pod again. The API still reports it as ready from before the reboot.
+    await untilWorker('the web server', 'pgrep -x httpd')
+    expect(await worker('systemctl is-active dphys-swapfile; cat /proc/swaps')).toMatch(/^active\nFilename.*\n?$/)
+    expect(await pods()).toEqual(allTraffic(...NAMES))
+    expect(await site.stepsLeft(spec)).toEqual([])
+  })
+
+  test("without Slipway's drop-in, the same swap stops the kubelet", async () => {
+    await worker(`rm /etc/systemd/system/kubelet.service.d/slipway-swap.conf
+      systemctl daemon-reload; systemctl restart dphys-swapfile; systemctl restart kubelet`)
+    expect(await untilWorker('the refusal', 'journalctl -b -u kubelet | grep "swap on"')).toContain('not supported')
+  })
+})
