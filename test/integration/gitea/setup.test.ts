@@ -16,6 +16,9 @@ import { privateCa } from '../../support/private-ca.ts'
 import { openTerminal, WAIT } from '../../support/pseudo-terminal.ts'
 import { gitRepository, kustomization, readOnlyKube } from '../../support/read-only-kube.ts'
 import { slipway, temporaryRepository } from '../../unit/cli/console.ts'
+import { retype, typedAnswers } from '../../support/typed-answers.ts'
+import { probe } from '../../../src/cli/setup/forge-ca.ts'
+import { gitea as giteaSetup } from '../../../src/cli/setup/forges/gitea.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const PROXMOX_TOKEN = `${GUIDE_TOKEN.id}=${GUIDE_TOKEN.secret}`
@@ -172,6 +175,26 @@ test('setup offers to import a cluster, and recognises its repository by the SSH
   expect(readFileSync(place.path('clusters/lab/cluster.yaml'), 'utf8')).toContain('engine: flux')
   expect(setup.screen()).not.toContain('Slipway takes them for one server')
   expect(existsSync(place.path('.sops.yaml'))).toBe(false)
+})
+
+test('setup asks again for a wrong address, CA and token', async () => {
+  using place = await site('typos')
+  await grant('typos', 'admin')
+  const typed = typedAnswers([
+    ['web address', retype(gitea.url.replace('https:', 'http:'))],
+    ['web address', retype(`${gitea.url}/ada/typos/src/branch/main`)],
+    ['private CA', retype('~/missing.pem')],
+    ['private CA', retype(caFile)],
+    ["user's token", `${ada.token}\r`],
+    ["user's token", `${bot.token}\r`],
+    ['Do you work alone', '\u0003'],
+  ])
+  const flags = `--mode up --forge gitea --deploy-keys automatic --ssh-fingerprint ${fingerprint}`
+  await slipway(place.folder, ['setup', ...flags.split(' ')], { answers: [], environment: { HOME: home } })
+  expect(typed.unasked).toEqual([])
+  expect(readFileSync(place.path('.slipway/up.env'), 'utf8')).toContain(`SLIPWAY_GITEA_URL=${gitea.url}\n`)
+  // What setup expects of a Gitea with a public certificate.
+  expect(await probe(`${gitea.url}${giteaSetup.protectedPath}`, readFileSync(caFile, 'utf8'))).toEqual({ status: 401 })
 })
 
 test('after setup, other commands know the CA, the SSH address and its host key', async () => {
