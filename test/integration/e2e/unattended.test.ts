@@ -177,6 +177,11 @@ test('waits if the backup fails', async () => {
   )
 })
 
+test('starts no node if the window closes during the backup', async () => {
+  nextDayAt(3)
+  expect(await poll({}, () => void (now += 2 * HOUR_MS))).toEqual([BACKUP])
+})
+
 test('backs up, finishes the current node when the window closes, and applies no pending change', async () => {
   outdate('w-2')
   nextDayAt(3)
