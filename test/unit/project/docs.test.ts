@@ -30,6 +30,7 @@ describe('written pages', () => {
   test.each([
     ['air-gapped.md', 5],
     ['back-up-and-restore.md', 4],
+    ['../tutorials/first-week.md', 7],
     ['replace-a-node.md', 2],
     ['upgrade-kubernetes.md', 3],
   ])('%s shows only commands that `npm run test:real` runs', (name, run) => {
