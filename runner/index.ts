@@ -8,7 +8,7 @@ export { type KubeconfigConnection, readRunnerConfig, type ProxmoxConnection, ty
 export { enroll, type ManualKey, publicSigningKey } from './agent/enroll.ts'
 export { eventLine } from './agent/reporter.ts'
 export { enrollEmbedded, listsRepository, runEmbeddedRunner } from './agent/embedded.ts'
-export { lockRunner, readEnrolment, startRunner } from './agent/start.ts'
+export { lockRunner, readEnrollment, startRunner } from './agent/start.ts'
 export { assertStepsAllowed } from './agent/verification/accept-rotation.ts'
 export { recipientProblems } from './workflows/policy/backup-policy.ts'
 

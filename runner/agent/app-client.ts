@@ -58,7 +58,7 @@ export type AppTransport = (url: URL, init: RequestInit) => Promise<Response>
 export interface AppIdentity {
   readonly app: string
   readonly runner: string
-  /** SPKI DER in base64, pinned at enrolment. */
+  /** SPKI DER in base64, pinned at enrollment. */
   readonly appKey: string
 }
 
@@ -102,7 +102,7 @@ export async function appClient(
         code: 'runner.app-signature',
         what: `the response to ${path} is not signed by the app that this runner was enrolled with`,
         remedy:
-          'If the app has a new signing key, enrol this runner again. Otherwise, check which server responds at that URL.',
+          'If the app has a new signing key, enroll this runner again. Otherwise, check which server responds at that URL.',
         retry: 'later',
       })
     const parsed = schema.safeParse(tryJson(answer.text))
@@ -133,7 +133,7 @@ export async function appClient(
   }
 }
 
-/** Enrols with a one-time token. The response carries the app's public key, which the caller pins. */
+/** Enrolls with a one-time token. The response carries the app's public key, which the caller pins. */
 export async function enrollAtApp(
   app: string,
   token: string,

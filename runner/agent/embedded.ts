@@ -7,7 +7,7 @@ import { enroll, type ManualKey } from './enroll.ts'
 import { runAgent } from './start.ts'
 import type { ReadConfig } from './config-watcher.ts'
 
-/** The app's URL in the enrolment record. It never resolves, so `slipway runner start` cannot reach anything with it. */
+/** The app's URL in the enrollment record. It never resolves, so `slipway runner start` cannot reach anything with it. */
 const EMBEDDED_APP = 'https://slipway-up.invalid'
 
 const RUNNER_NAME = 'up'
@@ -17,12 +17,12 @@ export interface EmbeddedApp {
   readonly transport: AppTransport
   /** The ids of the repositories that the app has enrolled this runner for. */
   enrolledRepositories(runner: string): Promise<readonly string[]>
-  /** A one-time enrolment token for `owner/name`. */
+  /** A one-time enrollment token for `owner/name`. */
   createToken(repository: string): Promise<string>
 }
 
 /**
- * Enrols for the repositories in `runner.yaml`, then runs jobs until `signal` is aborted. Only the transport differs from
+ * Enrolls for the repositories in `runner.yaml`, then runs jobs until `signal` is aborted. Only the transport differs from
  * a separate runner: requests, responses and jobs are signed and verified as usual.
  */
 export async function runEmbeddedRunner(
@@ -40,7 +40,7 @@ export async function runEmbeddedRunner(
   await runAgent({ config, read }, keys, log, signal, app.transport)
 }
 
-/** Enrols for those repositories in `runner.yaml` that the runner is not enrolled for yet. */
+/** Enrolls for those repositories in `runner.yaml` that the runner is not enrolled for yet. */
 export async function enrollEmbedded(
   app: EmbeddedApp,
   config: RunnerConfig,
@@ -55,7 +55,7 @@ export async function enrollEmbedded(
   }
 }
 
-/** True if `runner.yaml` lists the repository under its name, or under the name that it had at enrolment. */
+/** True if `runner.yaml` lists the repository under its name, or under the name that it had at enrollment. */
 export function listsRepository(
   { repositories }: Pick<RunnerConfig, 'repositories'>,
   keys: Keystore,

@@ -14,14 +14,14 @@ export interface ManualKey {
   readonly publicKey: string
 }
 
-/** The key by which the app knows this runner, if it has ever tried to enrol. */
+/** The key by which the app knows this runner, if it has ever tried to enroll. */
 export async function publicSigningKey(keys: Keystore): Promise<string | undefined> {
   const pem = keys.read(SIGNING_KEY_FILE)
   return pem === undefined ? undefined : (await signerFrom(pem)).publicKey
 }
 
 /**
- * Enrols with a one-time token: generates the runner's signing key and a read-only Git key, sends both public keys to
+ * Enrolls with a one-time token: generates the runner's signing key and a read-only Git key, sends both public keys to
  * the app, and pins the app's key. Enrolling with another token adds repositories.
  * @throws Problem `runner.other-app` if the runner is already enrolled with a different app.
  */
@@ -95,7 +95,7 @@ export async function enroll(input: {
 /** Only the identity file may go: the same directory holds the keys to all machines, and the backups. */
 function reenrollInstructions(keys: Keystore): string {
   const file = keys.path(IDENTITY_FILE)
-  return `rename ${file} to ${IDENTITY_FILE}.old and enrol again with a new token. Leave the rest of the directory as it is.`
+  return `rename ${file} to ${IDENTITY_FILE}.old and enroll again with a new token. Leave the rest of the directory as it is.`
 }
 
 /**
@@ -113,7 +113,7 @@ function assertSameRepository(
   throw new Problem({
     code: 'runner.other-repository',
     what: `the app reports that ${fullName} is at ${sshUrl}${known === undefined ? '' : `; it was at ${known.sshUrl}`}`,
-    remedy: "Check which server responds at the app's URL, then enrol with a new token.",
+    remedy: "Check which server responds at the app's URL, then enroll with a new token.",
     retry: 'never',
   })
 }

@@ -30,7 +30,7 @@ export async function startRunner(
 ): Promise<void> {
   const config = await read()
   const keys = fileKeystore(config.state)
-  const { identity } = readEnrolment(keys)
+  const { identity } = readEnrollment(keys)
   using _ = lockRunner(keys)
   log.info(`runner ${identity.name} is polling ${identity.app} for jobs`, {
     repositories: identity.repositories.map(({ fullName }) => fullName),
@@ -39,7 +39,7 @@ export async function startRunner(
 }
 
 /** @throws Problem `runner.not-enrolled` */
-export function readEnrolment(keys: Keystore): { readonly identity: RunnerIdentity; readonly signingKey: string } {
+export function readEnrollment(keys: Keystore): { readonly identity: RunnerIdentity; readonly signingKey: string } {
   const identity = readIdentity(keys)
   const signingKey = keys.read(SIGNING_KEY_FILE)
   if (identity === undefined || signingKey === undefined)
@@ -60,7 +60,7 @@ export async function runAgent(
   signal: AbortSignal,
   transport?: AppTransport,
 ): Promise<void> {
-  const { identity, signingKey } = readEnrolment(keys)
+  const { identity, signingKey } = readEnrollment(keys)
   const client = await appClient(identity, signingKey, systemClock, transport)
   const archive = factsArchive(keys)
   const takeDetached = newlyDetached(keys, identity)

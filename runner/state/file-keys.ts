@@ -166,7 +166,7 @@ export function fileLanKeys(
     importRecord: () => readImportRecord(keys, directory),
     recordImport(record) {
       if (record !== undefined) return write(IMPORT_RECORD, `${JSON.stringify(record)}\n`)
-      // A record from before enrolment would keep the volume timer working on a forgotten cluster.
+      // A record from before enrollment would keep the volume timer working on a forgotten cluster.
       const local = clusterDirectory(LOCAL_REPOSITORY, cluster)
       if (readImportRecord(keys, local)?.caFingerprint === readImportRecord(keys, directory)?.caFingerprint)
         keys.remove(`${local}/${IMPORT_RECORD}`)

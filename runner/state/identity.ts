@@ -5,7 +5,7 @@ import { RepositoryOffer } from '../../src/core/model/wire.ts'
 import type { Keystore } from './keystore.ts'
 import { readStateDocument } from './state-document.ts'
 
-/** The runner's enrolment record. The app cannot change it after enrolment. */
+/** The runner's enrollment record. The app cannot change it after enrollment. */
 export const RunnerIdentity = z.strictObject({
   app: z.url(),
   runner: z.string(),
@@ -29,7 +29,7 @@ export function readIdentity(keys: Keystore): RunnerIdentity | undefined {
       {
         code: 'runner.identity',
         what: cause.what,
-        remedy: 'Rename it and enrol this runner again. Leave the rest of the directory as it is.',
+        remedy: 'Rename it and enroll this runner again. Leave the rest of the directory as it is.',
         retry: 'never',
       },
       { cause },

@@ -39,7 +39,7 @@ export function noCredentials(keys: Keystore, cluster: string): Problem {
 
 /**
  * The repository id under which a cluster's state is stored. It is `local` if the runner is not enrolled for the
- * repository, or if the cluster was created before enrolment.
+ * repository, or if the cluster was created before enrollment.
  */
 export function repositoryOfCluster(keys: Keystore, { name, repository }: Owner): string {
   const enrolled = enrolledFor(keys, repository.sshUrl)

@@ -56,7 +56,7 @@ export function adoptCluster(config: RunnerConfig, spec: ClusterSpec, ui: AdoptU
         code: 'adopt.served',
         what: `these machines belong to cluster "${spec.name}" of ${served}, which this runner also serves`,
         remedy:
-          'Give this cluster its own machines. If that repository no longer exists, enrol the runner again first.',
+          'Give this cluster its own machines. If that repository no longer exists, enroll the runner again first.',
         retry: 'never',
       })
     ui.inspected(machines)

@@ -104,7 +104,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   service: 'Run Slipway as a systemd service',
   worker: 'Run the app on Cloudflare Workers',
   database: "Manage the app's database",
-  token: 'Manage one-time tokens for runner enrolment',
+  token: 'Manage one-time tokens for runner enrollment',
 }
 
 /** Commander calls an action with the arguments, then the options, then the command. */

@@ -34,7 +34,7 @@ export function readEmbeddedConfig(environment: Parameters<typeof readConfig>[0]
   )
 }
 
-/** Starts the app, and gives a runner in this process what it needs to enrol and to poll. */
+/** Starts the app, and gives a runner in this process what it needs to enroll and to poll. */
 export async function serveEmbedded(config: AppConfig, log: Log) {
   const serving = await serve(config, log)
   const { host, port } = serving.address

@@ -56,7 +56,7 @@ export function runnerApi(app: App): Hono {
       if (token === undefined) {
         throw new Problem({
           code: 'token.refused',
-          what: 'enrolment needs a one-time token in the Authorization header',
+          what: 'enrollment needs a one-time token in the Authorization header',
           remedy: "Create one on the app's host: slipway token create",
           retry: 'never',
         })

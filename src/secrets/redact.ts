@@ -23,7 +23,7 @@ const PATTERNS: readonly (readonly [RegExp, string])[] = [
   [/\b[a-z0-9]{6}\.[a-z0-9]{16}\b/g, '[bootstrap token]'],
   [/\bK10[0-9a-f]{64}::[^\s"']+/g, '[k3s token]'],
   [/\b(?:ts|hs)key-[A-Za-z0-9-]{10,}/g, '[tailnet key]'],
-  [/\bslw_[A-Za-z0-9_-]{20,}/g, '[enrolment token]'],
+  [/\bslw_[A-Za-z0-9_-]{20,}/g, '[enrollment token]'],
   [/((?:--certificate-key|certificateKey["']?)[\s:="']+)[0-9a-f]{64}/g, '$1[certificate key]'],
   [/(\b[a-z][a-z0-9+.-]{1,20}:\/\/)[^\s/:@"']{0,200}:[^\s/@"']{1,400}@/gi, '$1[credentials]@'],
   [/(client-key-data["']?\s*:\s*["']?)[A-Za-z0-9+/=]{40,}/g, '$1[private key]'],

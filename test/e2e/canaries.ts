@@ -45,7 +45,7 @@ export function canariesOf(site: E2eEnvironment): readonly Canary[] {
     ...files,
     ...app,
     { name: 'Proxmox token', text: site.world.proxmox.authorization.split('=').at(-1)! },
-    { name: 'enrolment token', text: site.enrolmentToken },
+    { name: 'enrollment token', text: site.enrollmentToken },
   ]
 }
 

@@ -117,7 +117,7 @@ export interface TestRunner {
 interface StartedApp {
   /** Where the forge and the runner reach it. */
   readonly url: string
-  /** For a mode with its own runner and no webhooks: starts both with this `runner.yaml`, and waits for the enrolment. */
+  /** For a mode with its own runner and no webhooks: starts both with this `runner.yaml`, and waits for the enrollment. */
   startWithRunner?(runnerYaml: string): Promise<void>
   stop(): Promise<void>
 }
@@ -146,7 +146,7 @@ interface Site<App, Driver = SimForge> extends AsyncDisposable {
   readonly logs: string[]
   /** The requests to Proxmox and their responses, in order. */
   readonly proxmox: readonly Exchange[]
-  readonly enrolmentToken: string
+  readonly enrollmentToken: string
   readonly adminToken: string
   /** The app's secrets, by name. */
   readonly appSecrets: Readonly<Record<string, string>>
@@ -434,7 +434,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
     logs,
     proxmox,
     admin,
-    enrolmentToken: token,
+    enrollmentToken: token,
     adminToken,
     appSecrets,
     spied,

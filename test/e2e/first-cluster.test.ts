@@ -165,7 +165,7 @@ describe.each(['github', 'gitlab'] as const)("a cluster's lifecycle on %s", (for
         'bootstrap token',
         'kubeconfig',
         'Proxmox token',
-        'enrolment token',
+        'enrollment token',
       ]),
     )
     const places = await leakLocations(site)

@@ -196,7 +196,7 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
     secret('proxmox-token', proxmox.authorization.replace(/^PVEAPIToken=/, ''))
     const { token } = JSON.parse(await slipway('token', 'create', '--repo', REPOSITORY, '--json')) as { token: string }
     secret('token', token)
-    const enrolment = [
+    const enrollment = [
       '--config',
       runnerYaml,
       '--app',
@@ -206,7 +206,7 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
       '--token-file',
       join(folder, 'token'),
     ]
-    await slipway('runner', 'enroll', ...enrolment)
+    await slipway('runner', 'enroll', ...enrollment)
     const launch = (): Promise<Child> =>
       start('runner', ['runner', 'start', '--config', runnerYaml], { SLIPWAY_HOME: folder }, /is polling .* for jobs/)
 

@@ -80,7 +80,7 @@ export async function acceptJob(
     throw rejected(
       'runner.denied',
       `this runner was not enrolled for repository ${request.repository}`,
-      'Enrol it with a token for that repository.',
+      'Enroll it with a token for that repository.',
     )
   if (request.planner !== PLANNER)
     throw rejected(

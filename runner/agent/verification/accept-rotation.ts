@@ -46,7 +46,7 @@ export async function acceptRotation(
     throw rejected(
       'runner.denied',
       `this runner was not enrolled for repository ${repository}`,
-      'Enrol it with a token for that repository.',
+      'Enroll it with a token for that repository.',
     )
   assertStepsAllowed(config)
   const commit = appliedCommit(keys, repository, cluster)

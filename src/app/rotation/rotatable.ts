@@ -23,7 +23,7 @@ export async function assertRotatable(app: App, repo: RepoRef, cluster: string, 
     throw rotationProblem(
       'rotation.no-runner',
       `the keys of ${cluster} are stored on runner "${runner}", which is revoked`,
-      'Enrol the runner again with its existing state directory.',
+      'Enroll the runner again with its existing state directory.',
     )
 }
 

@@ -12,14 +12,14 @@ import { isPublicKey } from '../../secrets/signing.ts'
 import { indexRunner } from '../runners/eligible-runners.ts'
 import { scheduleWatch, WATCH_RUNNER } from '../tasks/watch-tasks.ts'
 
-/** An enrolment token is used right away; an hour leaves time to walk to the machine. */
+/** An enrollment token is used right away; an hour leaves time to walk to the machine. */
 export const TOKEN_MS = 3_600_000
 
 /** Token prefix, by which logs redact it. */
 const TOKEN_PREFIX = 'slw_'
 
 /**
- * Creates a one-time token that enrols a runner for these repositories. Only its hash is stored.
+ * Creates a one-time token that enrolls a runner for these repositories. Only its hash is stored.
  * @throws Problem `token.repositories`, also for several repositories on a forge that allows a key on only one
  */
 export async function createToken(
@@ -38,8 +38,8 @@ export async function createToken(
   if (new Set(single.map(({ forge }) => forge)).size !== single.length)
     throw new Problem({
       code: 'token.repositories',
-      what: `a runner enrols with one key per token, and ${forgeLabel(single[0]!)} allows a key on only one repository`,
-      remedy: 'Create one token per repository and enrol the runner with each in turn.',
+      what: `a runner enrolls with one key per token, and ${forgeLabel(single[0]!)} allows a key on only one repository`,
+      remedy: 'Create one token per repository and enroll the runner with each in turn.',
       retry: 'never',
     })
   const createdAt = await app.store.now()
@@ -51,7 +51,7 @@ export async function createToken(
 }
 
 /**
- * Enrols a runner: stores its signing key, registers its read-only Git key and returns its repositories. The same
+ * Enrolls a runner: stores its signing key, registers its read-only Git key and returns its repositories. The same
  * runner may retry if the response was lost; any other runner finds the token used.
  */
 export async function enrollRunner(app: App, token: string, request: EnrollRequest): Promise<EnrollResponse> {
@@ -134,7 +134,7 @@ async function checkSigningKey(key: string): Promise<void> {
   if (await isPublicKey(key)) return
   throw new Problem({
     code: 'runner.signing-key',
-    what: 'cannot enrol the runner: its signing key is not an Ed25519 public key',
+    what: 'cannot enroll the runner: its signing key is not an Ed25519 public key',
     retry: 'never',
   })
 }
@@ -143,7 +143,7 @@ function checkGitKey(key: string): void {
   if (keyTypeOf(key) !== undefined) return
   throw new Problem({
     code: 'runner.git-key',
-    what: 'cannot enrol the runner: its Git key is neither an Ed25519 nor an RSA 4096 public key',
+    what: 'cannot enroll the runner: its Git key is neither an Ed25519 nor an RSA 4096 public key',
     retry: 'never',
   })
 }
@@ -151,7 +151,7 @@ function checkGitKey(key: string): void {
 function tokenRejected(): Problem {
   return new Problem({
     code: 'token.refused',
-    what: 'this enrolment token is unknown, older than an hour, or was used by another runner',
+    what: 'this enrollment token is unknown, older than an hour, or was used by another runner',
     remedy: "Create a new token on the app's host: slipway token create",
     retry: 'never',
   })

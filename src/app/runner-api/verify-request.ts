@@ -62,7 +62,7 @@ function notAuthorized(): Problem {
   return new Problem({
     code: 'runner.not-authorized',
     what: 'this request is not from an enrolled runner',
-    remedy: 'Enrol the runner again with a new token: slipway token create, then slipway runner enroll.',
+    remedy: 'Enroll the runner again with a new token: slipway token create, then slipway runner enroll.',
     retry: 'never',
   })
 }

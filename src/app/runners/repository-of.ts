@@ -9,7 +9,7 @@ export function repositoryOf(runner: RunnerDocument, id: string): RepoRef {
   throw new Problem({
     code: 'runner.repository',
     what: `runner "${runner.id}" is not enrolled for repository ${id}`,
-    remedy: 'Enrol it for that repository: slipway token create, then slipway runner enroll.',
+    remedy: 'Enroll it for that repository: slipway token create, then slipway runner enroll.',
     retry: 'never',
   })
 }

@@ -360,7 +360,7 @@ export type AppTokenDocument = Infer<typeof AppTokenDocument>
 const PolicyDocument = z.object({ repo: StoredRepo, rotation: Policy.unwrap().shape.rotation })
 export type PolicyDocument = Infer<typeof PolicyDocument>
 
-/** The key with which a runner reads one repository. Each enrolment has its own. */
+/** The key with which a runner reads one repository. Each enrollment has its own. */
 const RunnerGitKey = StoredRepo.extend({ publicKey: z.string(), since: Timestamp })
 export type RunnerGitKey = Infer<typeof RunnerGitKey>
 
@@ -397,7 +397,7 @@ export type RepositoriesDocument = Infer<typeof RepositoriesDocument>
 /** The state of the newest job by cluster key, for metrics. `job-states/<shard>` */
 export type JobStatesDocument = Infer<typeof TextByName>
 
-/** A one-time enrolment token. `token/<SHA-256 of the token>` */
+/** A one-time enrollment token. `token/<SHA-256 of the token>` */
 const TokenDocument = z.object({
   repositories: z.array(StoredRepo),
   createdAt: Timestamp,

@@ -214,7 +214,7 @@ export const commands: readonly CommandEntry[] = [
   },
   {
     name: 'runner enroll',
-    summary: 'Enrol this machine as a runner, using a one-time token',
+    summary: 'Enroll this machine as a runner, using a one-time token',
     load: async () => (await import('./runner/enroll.ts')).runnerEnroll,
   },
   {

@@ -7,9 +7,9 @@ import { requireRunnerConfig } from '../workspace/runner-file.ts'
 
 export const up: CommandSpec<unknown> = {
   details:
-    "Polls GitHub, GitLab or Gitea every 20 seconds, so it needs no webhook and no inbound port. The runner enrols itself for the `repositories` in `runner.yaml`. The app's settings come from the environment and from `up.env` in the state directory, which `slipway setup` writes. Runs until it receives SIGTERM or Ctrl-C; an interrupted job resumes at the next start.",
+    "Polls GitHub, GitLab or Gitea every 20 seconds, so it needs no webhook and no inbound port. The runner enrolls itself for the `repositories` in `runner.yaml`. The app's settings come from the environment and from `up.env` in the state directory, which `slipway setup` writes. Runs until it receives SIGTERM or Ctrl-C; an interrupted job resumes at the next start.",
   output: 'the log, one JSON document per line (also the default without a terminal)',
-  exits: { 0: 'stopped by a signal', 1: 'a setting is invalid, enrolment failed, or it is already running' },
+  exits: { 0: 'stopped by a signal', 1: 'a setting is invalid, enrollment failed, or it is already running' },
   async run({ globals, terminal }) {
     const { secretsOf } = await import('../../entry/config.ts')
     const { readEmbeddedConfig, serveEmbedded } = await import('../../entry/embedded.ts')
@@ -31,7 +31,7 @@ export const up: CommandSpec<unknown> = {
     await runEmbeddedRunner(app, runner, keys, log, interrupted, async () => {
       latest = await requireRunnerConfig(root, globals, terminal)
       const added = latest.repositories.filter((name) => !runner.repositories.includes(name))
-      if (added.length > 0) log.warn(`restart slipway up to enrol its runner for ${added.join(', ')}`)
+      if (added.length > 0) log.warn(`restart slipway up to enroll its runner for ${added.join(', ')}`)
       return latest
     })
     return 0

@@ -33,7 +33,7 @@ export function proposalText(input: {
     'No host is changed and no data is restored. The recovery will:',
     `  - store the cluster's current ${keys.join(', ')} on this machine`,
     ...input.lost.map((runner) => `  - revoke runner ${describeRunner(runner)}`),
-    ...(input.hasApp ? ['  - enrol this machine, and hold any pending change until it is approved again'] : []),
+    ...(input.hasApp ? ['  - enroll this machine, and hold any pending change until it is approved again'] : []),
   ])
 }
 

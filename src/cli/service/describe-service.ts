@@ -1,6 +1,6 @@
 import { userInfo } from 'node:os'
 import { delimiter, dirname, isAbsolute, resolve } from 'node:path'
-import { fileKeystore, readEnrolment, type RunnerConfig } from '../../../runner/index.ts'
+import { fileKeystore, readEnrollment, type RunnerConfig } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { Call } from '../call.ts'
 import { launcherPath } from '../installation.ts'
@@ -54,7 +54,7 @@ export async function describeService(
 
 async function assertCanStart(kind: ServiceKind, config: RunnerConfig): Promise<void> {
   const keys = fileKeystore(config.state)
-  if (kind === 'runner') return void readEnrolment(keys)
+  if (kind === 'runner') return void readEnrollment(keys)
   assertHasRepositories(config)
   await createUpSecrets(keys)
   const { readEmbeddedConfig } = await import('../../entry/embedded.ts')

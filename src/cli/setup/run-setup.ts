@@ -76,7 +76,7 @@ function nextSteps({ invocation, terminal }: Call<unknown>, settings: AppSetting
 Next:
   1. Deploy the app:
        ${deploy}
-  2. Enrol this machine as its runner, and start it:
+  2. Enroll this machine as its runner, and start it:
        export ${token}
        ${invocation} token create --repo ${repository} --admin-url ${settings.get('SLIPWAY_PUBLIC_URL')} | ${invocation} runner enroll
        ${invocation} runner start

@@ -40,7 +40,7 @@ export type RunnerPolicy = Infer<typeof RunnerPolicy>
 export const ReportedConfig = z.object({
   /** From the last valid file. */
   policy: RunnerPolicy,
-  /** The name that `repositories` must list, by repository ID. A renamed repository keeps the name of its enrolment. */
+  /** The name that `repositories` must list, by repository ID. A renamed repository keeps the name of its enrollment. */
   enrolledAs: z.record(z.string(), z.string()),
   /** Why the current file cannot be used. The runner takes no job meanwhile. */
   error: z.object({ text: z.string().max(500), since: z.iso.datetime() }).optional(),

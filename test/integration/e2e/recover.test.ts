@@ -146,7 +146,7 @@ describe.each([
       [`${home()}/age-key`]: (await newAgeKey()).identity,
       [`${home()}/host-keys/cp-1`]: (await newSshKey('')).publicKey,
     })
-    // The invalid name ends the run between the revocation and the enrolment.
+    // The invalid name ends the run between the revocation and the enrollment.
     expect((await recover(outdated, '--name', 'Not valid')).json).toMatchObject([
       { problems: [{ code: 'runner.name' }] },
     ])

@@ -46,7 +46,7 @@ export async function enrolled(h: Harness, name = 'closet'): Promise<FakeRunner>
   return enrolledAt(buildHandler(h.app), { name, token, repository: h.forge.repo.id, now: () => h.app.store.now() })
 }
 
-/** Enrols with any app that `handler` reaches. `now` is that app's clock. */
+/** Enrolls with any app that `handler` reaches. `now` is that app's clock. */
 export async function enrolledAt(
   handler: Hono,
   { name, token, repository, now }: { name: string; token: string; repository: string; now: () => Promise<string> },

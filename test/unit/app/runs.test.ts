@@ -366,7 +366,7 @@ describe('runners', () => {
     expect(body.note).toContain('upgrade the runner "closet"')
   })
 
-  test('enrol once per token; only the same runner may retry', async () => {
+  test('enroll once per token; only the same runner may retry', async () => {
     const h = await harness()
     const { token } = await createToken(h.app, [h.forge.repo])
     const key = async () => (await signerFrom(await newSigningKey())).publicKey
@@ -400,35 +400,35 @@ describe('runners', () => {
   test('keep their current key if the forge rejects the new one', async () => {
     const h = await harness()
     const signingKey = (await signerFrom(await newSigningKey())).publicKey
-    const enrol = async (gitKey: string) => {
+    const enroll = async (gitKey: string) => {
       const { token } = await createToken(h.app, [h.forge.repo])
       return enrollRunner(h.app, token, { wire: 1, name: 'closet', signingKey, gitKey })
     }
-    await enrol(GIT_KEY)
+    await enroll(GIT_KEY)
     h.forge.failNext('registerDeployKey', new Problem({ code: 'forge.unavailable', what: 'HTTP 502', retry: 'now' }))
     const { publicKey } = await newSshKey('slipway-runner')
-    await expect(enrol(publicKey.split(' ').slice(0, 2).join(' '))).rejects.toThrow('forge.unavailable')
+    await expect(enroll(publicKey.split(' ').slice(0, 2).join(' '))).rejects.toThrow('forge.unavailable')
     expect(await runnerKeyRows(h.app)).toMatchObject([{ key: await sshFingerprint(GIT_KEY) }])
   })
 
   test('get a new Git key, with a known age, by enrolling again', async () => {
     const h = await harness()
     const signingKey = (await signerFrom(await newSigningKey())).publicKey
-    const enrol = async (gitKey: string) => {
+    const enroll = async (gitKey: string) => {
       const { token } = await createToken(h.app, [h.forge.repo])
       await enrollRunner(h.app, token, { wire: 1, name: 'closet', signingKey, gitKey })
     }
-    await enrol(GIT_KEY)
+    await enroll(GIT_KEY)
     const [first] = await runnerKeyRows(h.app)
     expect(first).toMatchObject({ cluster: 'runner closet', key: await sshFingerprint(GIT_KEY) })
     h.advance(3_600_000)
     const { publicKey } = await newSshKey('slipway-runner')
-    await enrol(publicKey.split(' ').slice(0, 2).join(' '))
+    await enroll(publicKey.split(' ').slice(0, 2).join(' '))
     const again = await runnerKeyRows(h.app, h.forge.repo)
     expect(again).toMatchObject([{ key: await sshFingerprint(publicKey) }])
     expect(Date.parse(again[0]?.since ?? '')).toBe(Date.parse(first?.since ?? '') + 3_600_000)
     expect(await runnerKeyRows(h.app, { ...h.forge.repo, id: '1' })).toEqual([])
-    await expect(enrol('ssh-dss AAAA')).rejects.toThrow('runner.git-key')
+    await expect(enroll('ssh-dss AAAA')).rejects.toThrow('runner.git-key')
     await revokeRunner(h.app, 'closet')
     expect(await runnerKeyRows(h.app)).toEqual([])
   })

@@ -78,7 +78,7 @@ describe('the app and its runners from the command line', () => {
       expect(err).toContain(name)
   })
 
-  test('a runner enrols with a token from a file, from the environment or from standard input', async () => {
+  test('a runner enrolls with a token from a file, from the environment or from standard input', async () => {
     const token = async (): Promise<string> => {
       const made = await run(['token', 'create', '--repo', REPOSITORY])
       expect(made.status).toBe(0)
@@ -161,7 +161,7 @@ describe('the app and its runners from the command line', () => {
     expect((await run(['logs', 'none', '--database', 'app.sqlite'])).err).toContain('cli.no-run')
   })
 
-  test('the admin API creates a token that enrols a runner, and revokes that runner', async () => {
+  test('the admin API creates a token that enrolls a runner, and revokes that runner', async () => {
     writeFileSync(join(place.folder, 'admin-token'), `${ADMIN_TOKEN}\n`)
     const remote = (...argv: string[]): Promise<Ran> =>
       run([...argv, '--admin-url', app, '--admin-token-file', 'admin-token'], { environment: {} })

@@ -37,7 +37,7 @@ test('up rejects settings that are missing, exposed or supplied by a branch', as
   expect(await problem()).toMatchObject(matching('app.settings-file', 'tracked by Git'))
 })
 
-test('up enrols for each repository once, and again if the app has lost the record', async () => {
+test('up enrolls for each repository once, and again if the app has lost the record', async () => {
   await using forge = await simGitlab()
   using place = temporaryRepository()
   for (const name of ['house/one', 'house/two']) await forge.createRepo(name, { 'README.md': '' })
@@ -52,11 +52,11 @@ test('up enrols for each repository once, and again if the app has lost the reco
     })
     return (await up.stop()).out
   }
-  const enrolments = async (): Promise<number> => (await run()).split('runner enrolled').length - 1
+  const enrollments = async (): Promise<number> => (await run()).split('runner enrolled').length - 1
   configure(place.folder, 'house/one')
-  expect(await enrolments()).toBe(1)
+  expect(await enrollments()).toBe(1)
   configure(place.folder, 'house/one, House/Two')
-  expect([await enrolments(), await enrolments()]).toEqual([1, 0])
+  expect([await enrollments(), await enrollments()]).toEqual([1, 0])
   expect(await forge.deployKeys('house/two')).toMatchObject([{ title: 'slipway runner up', readOnly: true }])
 
   rmSync(join(place.folder, '.slipway/app/slipway.sqlite'))

@@ -9,7 +9,7 @@ import { noFacts } from '../../../src/core/model/facts.ts'
 import { signedResponseText } from '../../../src/core/model/wire.ts'
 import { newSigningKey, signerFrom } from '../../../src/secrets/signing.ts'
 
-const ENROLMENT = { wire: 1, name: 'closet', signingKey: 'AAAA', gitKey: 'ssh-ed25519 AAAA' } as const
+const ENROLLMENT = { wire: 1, name: 'closet', signingKey: 'AAAA', gitKey: 'ssh-ed25519 AAAA' } as const
 const [ours, stranger] = [await signerFrom(await newSigningKey()), await signerFrom(await newSigningKey())]
 const clientOf = async (app: string) =>
   appClient({ app, runner: 'r1', appKey: ours.publicKey }, await newSigningKey(), systemClock)
@@ -36,7 +36,7 @@ afterAll(() => new Promise<void>((resolve) => server.close(() => resolve())))
 
 test('aborts an endless response instead of buffering it', async () => {
   const app = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  await expect(enrollAtApp(app, 'slw_x', ENROLMENT)).rejects.toMatchObject({ code: 'runner.app-unreachable' })
+  await expect(enrollAtApp(app, 'slw_x', ENROLLMENT)).rejects.toMatchObject({ code: 'runner.app-unreachable' })
   expect(sent).toBeLessThan(64 * 1024 * 1024)
 })
 
@@ -80,7 +80,7 @@ test.each(['http://app.invalid', 'http://192.0.2.1:8080', 'http://127.0.0.1.inva
   'neither a request nor a token is sent to %s',
   async (app) => {
     await expect(clientOf(app)).rejects.toMatchObject({ code: 'runner.app-http' })
-    await expect(enrollAtApp(app, 'slw_x', ENROLMENT)).rejects.toMatchObject({ code: 'runner.app-http' })
+    await expect(enrollAtApp(app, 'slw_x', ENROLLMENT)).rejects.toMatchObject({ code: 'runner.app-http' })
   },
 )
 

@@ -56,7 +56,7 @@ test('the app cannot substitute another repository for the one in runner.yaml', 
   expect(readIdentity(keys)?.repositories[0]?.sshUrl).toBe('ssh://git@git.example:2222/jane/homelab.git')
 })
 
-test('a runner whose app has a new signing key enrols again, and keeps the keys to its machines', async () => {
+test('a runner whose app has a new signing key enrolls again, and keeps the keys to its machines', async () => {
   const here = 'ssh://git@git.example:2222/jane/homelab.git'
   await enrolled(here)
   const site = await keys.sshKey('site/key', 'slipway')

@@ -6,7 +6,7 @@ import { formatMinute } from '../../../core/model/backup-state.ts'
 export const tokenCreate: CommandSpec<AdminOptions & { readonly repo?: readonly string[] }> = {
   options: [['--repo <owner/name...>', 'Repositories that the runner may work for'], ...ADMIN_OPTIONS],
   details:
-    "Needs the admin API, or the app's database and settings. The token is shown once, is valid for one hour and enrols one runner. Only its hash is stored.",
+    "Needs the admin API, or the app's database and settings. The token is shown once, is valid for one hour and enrolls one runner. Only its hash is stored.",
   output: '{ token: string, expiresAt: string, repositories: string[] }',
   exits: { 0: 'the token was printed to standard output', 1: 'error' },
   async run(call) {

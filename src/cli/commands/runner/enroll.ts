@@ -79,7 +79,7 @@ async function readToken(file: string | undefined, terminal: Terminal): Promise<
   if (/^\S{8,200}$/.test(token)) return token
   throw new Problem({
     code: 'cli.token',
-    what: 'the enrolment token is missing or malformed',
+    what: 'the enrollment token is missing or malformed',
     remedy:
       'Save the output of `slipway token create` to a file and pass it with --token-file, or pipe it to standard input.',
     retry: 'never',

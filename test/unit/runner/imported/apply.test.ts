@@ -114,7 +114,7 @@ test("the first apply and the last write only the runner's record", async () => 
   expect(site.written).toEqual(new Set())
 })
 
-test('forgetting a cluster also deletes its record from before enrolment, but not that of a namesake', () => {
+test('forgetting a cluster also deletes its record from before enrollment, but not that of a namesake', () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'slipway-imported-'))
   const of = (repository: string) => fileLanKeys(fileKeystore(directory.path), repository, 'home', systemClock)
   for (const [repository, caFingerprint] of [
