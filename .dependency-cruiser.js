@@ -1,4 +1,4 @@
-// The import rules of docs/explanation/structure.md. `npm run lint` enforces them, for type-only imports too.
+// The import rules of CONTRIBUTING.md. `npm run lint` enforces them, for type-only imports too.
 import { readdirSync } from 'node:fs'
 
 const HOSTED_FORGES = readdirSync('src/forge', { withFileTypes: true })

@@ -6,7 +6,7 @@ const lab = (...parameters: readonly string[]) =>
   spawnSync(process.execPath, ['lab/main.ts', ...parameters], { encoding: 'utf8' })
 
 test('the documentation lists exactly the commands of the lab', () => {
-  const page = readFileSync('docs/how-to/run-the-lab.md', 'utf8')
+  const page = readFileSync('lab/README.md', 'utf8')
   const { stdout, status } = lab()
   expect(status).toBe(0)
   const known = [...stdout.matchAll(/^  ([a-z]+)(?:.*?, ([a-z]+) NAME)?/gm)].flatMap(([, one, other]) => [
