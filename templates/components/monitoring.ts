@@ -1,4 +1,6 @@
 import * as z from 'zod'
+import { valueAt } from '../../src/core/json.ts'
+import type { Advisory } from '../../src/core/model/blueprint.ts'
 import type { Component } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { duration, hostName } from '../../src/core/spec/notation.ts'
@@ -22,6 +24,11 @@ const schema = componentSchema('Prometheus, Alertmanager and Grafana.', {
   storage: volume
     .optional()
     .describe('Volume for metrics. Logs get a second one of the same size. By default neither is persisted.'),
+  grafanaStorage: volume
+    .optional()
+    .describe(
+      'Volume for the dashboards and users created in Grafana. Adding it to a running cluster restarts Grafana with an empty database.',
+    ),
   host: hostName.optional().describe("Grafana's host name."),
   logs: z.enum(['none', 'loki']).default('none').describe('Also collect container logs.'),
 })
@@ -39,12 +46,41 @@ export const monitoring = defineComponent('monitoring', {
   chart: CHART,
   hostName: grafanaHost,
   worksWithoutHostName: true,
-  validate: (context, { storage }) => checkVolumeClass(context, at('monitoring', 'storage'), storage),
+  validate: (context, settings) =>
+    (['storage', 'grafanaStorage'] as const).flatMap((field) =>
+      checkVolumeClass(context, at('monitoring', field), settings[field]),
+    ),
+  advise,
   render,
 })
 
 function grafanaHost(spec: ClusterSpec, { host }: Settings): string | undefined {
   return host ?? defaultHostName(spec, 'grafana')
+}
+
+/** `storage` cannot imply Grafana's volume: mounting it would restart a running Grafana and delete its database. */
+function advise(_spec: ClusterSpec, { storage }: Settings, components: readonly Component[]): readonly Advisory[] {
+  const source = components.find(({ name }) => name === 'monitoring')?.source
+  const isDecided = valueAt(source, 'values', 'grafana', 'persistence', 'enabled') !== undefined
+  if (storage === undefined || isDecided) return []
+  return [
+    {
+      what: '`monitoring.storage` does not cover Grafana, which loses the dashboards and users created in the browser whenever its pod is replaced',
+      remedy: 'Export those dashboards, then set `grafanaStorage: { size: 1Gi }` under `monitoring`',
+    },
+  ]
+}
+
+function grafanaPersistence({ grafanaStorage }: Settings): Readonly<Record<string, unknown>> {
+  if (grafanaStorage === undefined) return {}
+  const { size, class: storageClassName } = grafanaStorage
+  return {
+    persistence: { enabled: true, size, ...(storageClassName === undefined ? {} : { storageClassName }) },
+    // The old pod must release the volume first. Server-side apply cannot switch an existing Deployment to `Recreate`.
+    deploymentStrategy: { type: 'RollingUpdate', rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },
+    // `fsGroup` already grants access, and chown fails on an NFS export that squashes root.
+    initChownData: { enabled: false },
+  }
 }
 
 const NAMESPACE = 'monitoring'
@@ -66,6 +102,8 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     namespace: NAMESPACE,
     version: settings.version,
     disableWait: hasOptionalMachine(spec),
+    // Grafana's claim belongs to the release, so uninstalling would delete it.
+    stateful: settings.grafanaStorage !== undefined,
     values: {
       // These listen on localhost only, so their alerts would fire permanently.
       ...Object.fromEntries(
@@ -82,6 +120,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
       },
       grafana: {
         admin: { existingSecret: SECRET, userKey: 'admin-user', passwordKey: 'admin-password' },
+        ...grafanaPersistence(settings),
         ...(logging.length === 0
           ? {}
           : { additionalDataSources: [{ name: 'Loki', uid: 'loki', type: 'loki', access: 'proxy', url: LOKI }] }),

@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest'
+import { parseDocument } from 'yaml'
+import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { example, parse } from '../core/spec/home.ts'
+
+/** Example D, which has an optional laptop, with settings below `spec` replaced. */
+function built(changes: Readonly<Record<string, unknown>>) {
+  const { path, text } = example('d-k3s-tailnet')
+  const document = parseDocument(text)
+  for (const [key, value] of Object.entries(changes)) document.setIn(['spec', ...key.split('.')], value)
+  const { spec, problems } = parse(String(document), path)
+  expect(problems).toEqual([])
+  const { components, advisories = [] } = blueprint(spec!)
+  return {
+    monitoring: components.find(({ name }) => name === 'monitoring'),
+    warnings: advisories.map(({ what }) => what).join('\n'),
+  }
+}
+
+test('`storage` leaves a running Grafana as it is, and warns that it has no volume', () => {
+  const { monitoring, warnings } = built({ 'components.monitoring': { storage: { size: '5Gi' } } })
+  expect(monitoring).not.toHaveProperty('source.values.grafana.persistence')
+  expect(monitoring?.stateful).toBe(false)
+  expect(warnings).toContain('does not cover Grafana')
+})
+
+test('`grafanaStorage` gives Grafana a volume that the engine does not prune', () => {
+  const grafanaStorage = { size: '2Gi', class: 'local-path' }
+  const { monitoring, warnings } = built({ 'components.monitoring': { storage: { size: '5Gi' }, grafanaStorage } })
+  expect(monitoring).toMatchObject({
+    stateful: true,
+    source: { values: { grafana: { persistence: { enabled: true, size: '2Gi', storageClassName: 'local-path' } } } },
+  })
+  expect(warnings).not.toContain('Grafana')
+})
+
+test("does not warn a user who sets Grafana's persistence in `values`", () => {
+  const values = { grafana: { persistence: { enabled: false } } }
+  expect(built({ 'components.monitoring': { storage: { size: '5Gi' }, values } }).warnings).not.toContain('Grafana')
+})
