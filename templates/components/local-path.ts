@@ -1,8 +1,10 @@
 import * as z from 'zod'
 import { extraDisks } from '../../src/core/extra-disk.ts'
+import type { Advisory } from '../../src/core/model/blueprint.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { diskPurpose } from '../../src/core/spec/notation.ts'
+import { schedulableMachines } from '../../src/core/spec/schedulable-machines.ts'
 import { BUSYBOX } from './busybox.ts'
 import { engineObjects } from './engine-component.ts'
 import { at, defineComponent } from './shared/definition.ts'
@@ -43,6 +45,7 @@ declare module '../../src/core/spec/component-settings.ts' {
 export const localPath = defineComponent('local-path', {
   schema,
   storageClasses: (settings) => [{ name: settings.class, default: settings.default, path: at('local-path') }],
+  advise,
   renderShared,
 })
 
@@ -51,6 +54,20 @@ export const scratch = defineComponent('scratch', {
   schema: directorySchema('Like `local-path`, in a second directory for disposable data.', 'scratch'),
   storageClasses: (settings) => [{ name: settings.class, default: settings.default, path: at('scratch') }],
 })
+
+/** `scratch` needs no such warning, because its volumes are disposable. */
+function advise(spec: ClusterSpec, settings: Settings): readonly Advisory[] {
+  return schedulableMachines(spec)
+    .filter((machine) => machine.optional && (settings.purpose === undefined || hasDisk(machine, settings.purpose)))
+    .map(({ name }) => ({
+      what: `\`${settings.class}\` volumes may be created on ${name}, and their pods cannot run while that machine is offline`,
+      remedy: 'Give the machine a `NoSchedule` taint, so that only pods that tolerate it run there',
+    }))
+}
+
+function hasDisk(machine: Machine, purpose: string | undefined): boolean {
+  return extraDisks(machine).some((disk) => disk.purpose === purpose)
+}
 
 type Directory = Settings & {
   /** The machines with the extra disk that holds the directory. Absent if it is on the system disk. */
@@ -73,8 +90,8 @@ const PROVISIONER = 'slipway.dev/local-path'
 function renderShared({ components, machines }: ClusterSpec): readonly Component[] {
   const directories = [components['local-path'], components.scratch].flatMap((directory): readonly Directory[] => {
     if (directory?.purpose === undefined) return directory === undefined ? [] : [directory]
-    const hasDisk = (machine: Machine) => extraDisks(machine).some(({ purpose }) => purpose === directory.purpose)
-    return [{ ...directory, machines: machines.filter(hasDisk).map(({ name }) => name) }]
+    const withDisk = machines.filter((machine) => hasDisk(machine, directory.purpose))
+    return [{ ...directory, machines: withDisk.map(({ name }) => name) }]
   })
   if (directories.length === 0) return []
   return [engineObjects({ name: 'local-path', namespace: NAMESPACE, version: VERSION, objects: objects(directories) })]

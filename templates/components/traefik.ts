@@ -52,7 +52,7 @@ export const traefik = defineComponent('traefik', {
   chart: CHART,
   loadBalancerService: (_spec, { address }) => ({ name: 'Traefik', path: at('traefik'), address }),
   validate: (context, settings) => [...checkEntryPoints(context, settings), ...checkBind(context, settings)],
-  advise: (spec, settings) => [...unknownServiceAdvisories(spec), ...unboundAdvisories(spec, settings)],
+  advise: (spec, settings) => [...unknownServiceAdvisories(spec), ...unboundAdvisories(spec, settings), ...optionalMachineAdvisories(spec, settings)],
   renderLast: tcpRoutes,
   render: (spec, settings) => [renderComponent(spec, settings)],
 })
@@ -102,6 +102,15 @@ function unboundAdvisories(spec: ClusterSpec, { bind, tcp }: Settings): readonly
       remedy: 'Set `address` and `bind: true` under `traefik` to restrict them, or `bind: false` to accept this',
     },
   ]
+}
+
+function optionalMachineAdvisories({ machines }: ClusterSpec, { address }: Settings): readonly Advisory[] {
+  return machines
+    .filter((machine) => machine.optional && machine.address === address)
+    .map(({ name }) => ({
+      what: `\`traefik.address\` belongs to ${name}, so nothing is reachable at it while that machine is offline`,
+      remedy: 'Use the address of a machine that is not `optional`',
+    }))
 }
 
 const NAMESPACE = 'traefik'

@@ -38,3 +38,15 @@ test("does not warn a user who sets Grafana's persistence in `values`", () => {
   const values = { grafana: { persistence: { enabled: false } } }
   expect(built({ 'components.monitoring': { storage: { size: '5Gi' }, values } }).warnings).not.toContain('Grafana')
 })
+
+test('warns of local volumes on an optional machine, unless a taint keeps pods off it', () => {
+  const warning = 'volumes may be created on'
+  expect(built({}).warnings).toContain(`${warning} laptop`)
+  expect(built({ 'machines.1.taints': ['workstation=true:NoSchedule'] }).warnings).not.toContain(warning)
+})
+
+test("warns if an optional machine has Traefik's address", () => {
+  const warning = '`traefik.address` belongs to'
+  expect(built({}).warnings).not.toContain(warning)
+  expect(built({ 'components.traefik.address': '100.101.1.2' }).warnings).toContain(warning)
+})
