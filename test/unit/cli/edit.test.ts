@@ -180,6 +180,8 @@ describe('node', () => {
         HOST_KEY.replace('2r4e', '2r4f'),
         '--reserved-cpu',
         '2',
+        '--workstation',
+        '--optional',
       )
     expect([(await add('w-2')).status, read()]).toEqual([1, SPEC])
     await add('desk')
@@ -187,7 +189,15 @@ describe('node', () => {
       user: 'ada',
       port: 2222,
       address: '10.4.0.9',
+      workstation: true,
+      optional: true,
     })
+  })
+
+  test('add rejects --workstation for a VM', async () => {
+    const { run, read } = repository()
+    const { err } = await run('node', 'add', 'home', 'w-5', '--workstation')
+    expect([err, read()]).toEqual([expect.stringContaining('Pass --host'), SPEC])
   })
 
   test.each(['w-1', 'w-2', 'w-3', 'w-4', 'nuc'])('remove %s leaves the other machines as they are', async (name) => {

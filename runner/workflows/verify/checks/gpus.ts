@@ -9,7 +9,9 @@ export const gpus: Check = async (context) => {
       { about: 'GPUs', state: 'not-looked-at', what: 'the spec of an imported cluster lists no machines with GPUs' },
     ]
   const operator = context.lan.spec.components['gpu-operator']
-  const observed = (await gpuNodes(context)).map(({ machine, offered }) => ({
+  // The check of the nodes lists the optional machines that are offline.
+  const expected = (await gpuNodes(context)).filter(({ machine, ready }) => ready || !machine.optional)
+  const observed = expected.map(({ machine, offered }) => ({
     name: machine.name,
     total: offered.reduce((sum, { count }) => sum + count, 0),
     desired: allocatableGpus(machine, operator?.timeSlicing),

@@ -19,7 +19,8 @@ import { resolvePath } from '../../resolve-path.ts'
 
 type Text = 'role' | 'host' | 'hostKey' | 'id' | 'address' | 'node' | 'cores' | 'memory' | 'disk' | 'gpus'
 type AddOptions = EditOptions &
-  Readonly<Partial<Record<Text | 'reservedCpu' | 'reservedMemory', string> & Record<'label' | 'taint', string[]>>>
+  Readonly<Partial<Record<Text | 'reservedCpu' | 'reservedMemory', string> & Record<'label' | 'taint', string[]>>> &
+  Readonly<Partial<Record<'workstation' | 'optional', true>>>
 
 type Entry = Readonly<Record<string, unknown>>
 
@@ -30,6 +31,8 @@ export const nodeAdd: CommandSpec<AddOptions> = {
     ['--role <role>', '`worker` or `control-plane` (default: worker)'],
     ['--host <address>', 'Add an existing host, such as `ada@192.168.1.20:22`, instead of a VM'],
     ['--host-key <key>', "The host's SSH public key (default: from your known_hosts)"],
+    ['--workstation', "Keep the host's name, swap and automatic updates"],
+    ['--optional', 'Let the machine be offline without blocking changes, as for a laptop'],
     ['--id <id>', 'VM id (default: the next one that neither the repository nor Proxmox uses)'],
     ['--address <address>', 'VM address with prefix length (default: the next unused one)'],
     ['--node <name>', 'Proxmox node (default: one with room)'],
@@ -48,12 +51,16 @@ export const nodeAdd: CommandSpec<AddOptions> = {
   run: (call) =>
     editCluster(call, async (cluster, workspace) => {
       if (cluster.spec !== undefined) builtSpec(cluster.spec)
-      const { role = 'worker', host, gpus, reservedCpu, reservedMemory, label, taint } = call.options
+      const { role = 'worker', host, workstation, optional, gpus, reservedCpu, reservedMemory, label, taint } = call.options
+      if (workstation === true && host === undefined)
+        throw badOption('--workstation is for an existing host', 'Pass --host USER@ADDRESS, or remove --workstation.')
       const reserved = defined({ cpu: numeric(reservedCpu), memory: reservedMemory })
       const entry = defined({
         name: call.args[1],
         role,
         ...(host === undefined ? await vmFields(call, role, cluster, workspace) : hostFields(call, host)),
+        workstation,
+        optional,
         gpus: gpus === undefined ? undefined : { nvidia: numeric(gpus) },
         reserved: Object.keys(reserved).length === 0 ? undefined : reserved,
         labels:
