@@ -78,9 +78,19 @@ interface CommonSpec {
 export type Floating = 'patch' | 'minor'
 export type FloatingVersions = { readonly [Part in 'kubernetes' | 'cni' | 'engine']?: Floating }
 
+interface OpenPort {
+  readonly port: number
+  readonly endPort: number
+  readonly protocol: 'tcp' | 'udp'
+  /** CIDRs. Empty: any. */
+  readonly from: readonly string[]
+}
+
 export interface Access {
   /** CIDRs that may connect over SSH. Empty: any. */
   readonly sshFrom: readonly string[]
+  /** Absent: none. */
+  readonly openPorts?: readonly OpenPort[]
   readonly oidc?: { readonly issuer: string; readonly clientId: string; readonly groupsClaim: string }
   /** OIDC groups with cluster-admin, without the prefix that the API server adds. */
   readonly admins: readonly string[]

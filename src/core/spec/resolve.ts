@@ -210,10 +210,22 @@ function withImpliedFirewall({ kubernetes, access }: ClusterDocument['spec']): C
 }
 
 function resolveAccess(input: ClusterDocument['spec']['access']): Pick<spec.BuiltSpec, 'access'> {
-  if (input === undefined || (input.sshFrom.length + input.admins.length === 0 && input.oidc === undefined)) return {}
+  if (input === undefined) return {}
   const { sshFrom, oidc, admins } = input
+  const openPorts = input.openPorts.map(({ port, endPort = port, protocol, from }) => ({
+    port,
+    endPort,
+    protocol,
+    from: [...new Set(from)].sort(),
+  }))
+  if (sshFrom.length + admins.length + openPorts.length === 0 && oidc === undefined) return {}
   return {
-    access: { sshFrom: [...new Set(sshFrom)].sort(), admins: [...new Set(admins)].sort(), ...(oidc && { oidc }) },
+    access: {
+      sshFrom: [...new Set(sshFrom)].sort(),
+      admins: [...new Set(admins)].sort(),
+      ...(openPorts.length === 0 ? {} : { openPorts }),
+      ...(oidc && { oidc }),
+    },
   }
 }
 

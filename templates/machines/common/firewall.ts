@@ -76,7 +76,17 @@ export function firewallRules(
           from: nodes,
           why: 'MetalLB speakers',
         }))),
+    ...openPorts(spec),
   ]
+}
+
+function openPorts({ access }: BuiltSpec): readonly FirewallRule[] {
+  return (access?.openPorts ?? []).map(({ port, endPort, protocol, from }) => ({
+    protocol,
+    ports: endPort === port ? String(port) : `${port}-${endPort}`,
+    from,
+    why: 'access.openPorts',
+  }))
 }
 
 function optionalServices({ kubernetes }: BuiltSpec, from: readonly string[]): readonly FirewallRule[] {

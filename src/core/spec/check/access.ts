@@ -8,15 +8,15 @@ export const access: Check = (draft) => {
     problemAt(draft, ['spec', 'access', field], ['spec.unused-field', what, remedy], 'key')
   const lacksFirewall = kubernetes.firewall !== 'managed' && !draft.assumed.has('kubernetes')
   return [
-    ...(settings.sshFrom.length > 0 && lacksFirewall
-      ? [
-          unused(
-            'sshFrom',
-            '`access.sshFrom` needs the managed firewall, which is turned off',
-            'Set `kubernetes.firewall: managed`, or remove `access.sshFrom`.',
-          ),
-        ]
-      : []),
+    ...(['sshFrom', 'openPorts'] as const)
+      .filter((field) => lacksFirewall && (settings[field] ?? []).length > 0)
+      .map((field) =>
+        unused(
+          field,
+          `\`access.${field}\` needs the managed firewall, which is turned off`,
+          `Set \`kubernetes.firewall: managed\`, or remove \`access.${field}\`.`,
+        ),
+      ),
     ...(settings.admins.length > 0 && settings.oidc === undefined
       ? [
           unused(

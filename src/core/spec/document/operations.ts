@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { ageRecipient, cidr, dnsLabel, duration, durationSeconds, httpUrl, secretName } from '../notation.ts'
+import { ageRecipient, cidr, dnsLabel, duration, durationSeconds, httpUrl, port, secretName } from '../notation.ts'
 import { cronSpelling, timeSpelling } from '../normalize/amounts.ts'
 import { spelled, SWITCH } from '../normalize/spelling.ts'
 import { helmValues } from './values.ts'
@@ -29,6 +29,18 @@ const flagValue = z
     'must contain only letters, digits and -_.~:/@+=%!|, and not end with a colon',
   )
 
+const openPort = z
+  .strictObject({
+    port: port.describe('The port, or the first of a range.'),
+    endPort: port.optional().describe('The last port of the range.'),
+    protocol: z.enum(['tcp', 'udp']).default('tcp').describe('The protocol.'),
+    from: z.array(cidr).max(32).default([]).describe('The networks that can connect. Empty means all.'),
+  })
+  .refine(({ port: first, endPort = first }) => endPort >= first, {
+    path: ['endPort'],
+    message: 'must not be below `port`',
+  })
+
 export const access = z
   .strictObject({
     sshFrom: z
@@ -38,6 +50,11 @@ export const access = z
       .describe(
         "The networks that can connect over SSH, which must include the runner's address. Empty means all. Turns on the managed firewall.",
       ),
+    openPorts: z
+      .array(openPort)
+      .max(100)
+      .default([])
+      .describe('Additional ports that the managed firewall opens on every machine, such as those of host-network pods.'),
     oidc: z
       .strictObject({
         issuer: z

@@ -23,6 +23,8 @@ test.each([
     'access: { sshFrom: [10.0.0.0/8] }\nkubernetes: { distribution: k3s, version: 1.36, firewall: none }',
     'managed firewall',
   ],
+  ['access: { openPorts: [{ port: 8123 }] }', 'managed firewall'],
+  ['access: { openPorts: [{ port: 8123, endPort: 80 }], sshFrom: [10.0.0.0/8] }', 'must not be below'],
   [`access: { ${OIDC.replace('https', 'http')} }`, 'an https URL'],
   [`access: { ${OIDC.replace('.org', '.org/?a=b')} }`, 'an https URL'],
   [`access: { ${OIDC.replace('k8s', "'a #b'")} }`, 'only letters, digits'],
@@ -40,6 +42,12 @@ test('K3s has a firewall only if the spec asks for it or restricts SSH', () => {
   const restricted = specWith(`${K3S}\naccess: { sshFrom: [10.0.0.0/8] }`)
   expect(sources(restricted, 'cp-1')['tcp/22']).toEqual(['10.0.0.0/8'])
   expect(blueprint(restricted).recipes['cp-1']?.packages).toContainEqual(expect.objectContaining({ name: 'nftables' }))
+})
+
+test('the firewall opens additional ports', () => {
+  const ports = '[{ port: 8123, from: [10.20.0.0/24] }, { port: 5353, endPort: 5355, protocol: udp }]'
+  const spec = specWith(`${K3S.replace(' }', ', firewall: managed }')}\naccess: { openPorts: ${ports} }`)
+  expect(sources(spec, 'cp-1')).toMatchObject({ 'tcp/8123': ['10.20.0.0/24'], 'udp/5353-5355': [] })
 })
 
 test('the K3s firewall admits the embedded registry, and no etcd with SQLite', () => {
