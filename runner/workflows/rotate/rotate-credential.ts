@@ -86,11 +86,11 @@ async function encryptNewValues({ mirror }: CredentialTask, declared: Declared, 
       throw cannotRotate(`${file} is not in the repository`, `Create it first: slipway secrets new ${lan.spec.name}`)
     const rule = ruleFor(rules, CONFIG, file)
     if (rule === undefined) throw cannotRotate(`no rule in ${CONFIG} matches ${file}`, 'Add a creation rule for it.')
+    // The other keys, such as a user name, keep the value that the user may have changed.
     const values = Object.fromEntries(
-      keys.map((key) => [
-        key.name,
-        key.from === 'fixed' ? key.value : randomBytes(GENERATED_BYTES).toString('base64url'),
-      ]),
+      keys
+        .filter(({ from }) => from === 'generated')
+        .map(({ name }) => [name, randomBytes(GENERATED_BYTES).toString('base64url')]),
     )
     const encrypted = await encryptFile(await withValues(present, credential, values, lan), {
       file,

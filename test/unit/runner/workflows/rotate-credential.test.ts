@@ -188,14 +188,14 @@ stringData:
   expect(key(now)).not.toBe(key(files[file]!))
 })
 
-test("keeps Grafana's old password, which its API asks for", async () => {
+test("keeps Grafana's user name, and the old password that its API asks for", async () => {
   const spec = { ...sampleSpec('flux'), components: componentSettings.parse({ monitoring: {} }) }
   const declared = credentialsOf(spec, 'monitoring')[0]!
   const { file } = declared
   const keys = fileLanKeys(fileKeystore(folder), '77', 'home', systemClock)
   const { recipient, identity } = await keys.ageKey()
   const options = { file, format: 'yaml', identities: parseIdentities(identity, { file: 'age-key' }) } as const
-  const clear = manifest([secretManifest(spec, declared, { 'admin-user': 'admin', 'admin-password': 'first' })])
+  const clear = manifest([secretManifest(spec, declared, { 'admin-user': 'ada', 'admin-password': 'first' })])
   const encrypted = await encryptFile(clear, {
     ...options,
     keyGroups: [[recipient]],
@@ -211,6 +211,7 @@ test("keeps Grafana's old password, which its API asks for", async () => {
   if (result.kind !== 'sealed') throw new Error(result.kind)
   const text = new TextDecoder().decode(await decryptFile(result.files[file]!, options))
   expect(text).toMatch(/ admin-password: [\w-]{43}\n +previous-admin-password: first\n/)
+  expect(text).toContain(' admin-user: ada\n')
 })
 
 test.each([
