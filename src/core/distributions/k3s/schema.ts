@@ -31,7 +31,7 @@ export const k3sSchema = z.strictObject({
   datastore: z
     .enum(['etcd', 'sqlite'])
     .default('etcd')
-    .describe('`sqlite` supports only one control plane. You can migrate from `sqlite` to `etcd`, but not back.'),
+    .describe('`sqlite` supports only one control plane. It cannot be changed after the cluster is created.'),
   disable: z
     .array(z.enum(['traefik', 'servicelb', 'local-storage', 'metrics-server']))
     .default([])
