@@ -286,6 +286,10 @@ LIST
 first /var/lib/slipway/prepared
 if [ "$first" != "$DIGEST" ]; then
   report_change "record"
+  # multipathd reads Longhorn's blacklist only on a reload. An interrupted run has no record yet, and so repeats this.
+  if [ -e /etc/multipath/conf.d/slipway-longhorn.conf ] && [ "$(systemctl is-active multipathd.service 2>/dev/null)" = active ]; then
+    systemctl reload multipathd.service || fail "reloading multipathd: see journalctl -u multipathd"
+  fi
   # shellcheck disable=SC2015 # Fails if either command fails.
   printf '%s\n' "$DIGEST" > /var/lib/slipway/prepared.new && mv /var/lib/slipway/prepared.new /var/lib/slipway/prepared || fail "writing /var/lib/slipway/prepared"
 fi

@@ -99,3 +99,16 @@ test('a prepared host that becomes a workstation gets its automatic updates back
   await prepare(site, asWorkstation)
   expect(await state(site)).not.toContain('masked')
 })
+
+test("a running multipathd is reloaded once it has Longhorn's blacklist", async () => {
+  await using site = await simulatedSite({ machines: [CP_1], prepared: false, os: 'ubuntu-24.04' })
+  const mutated = vi.spyOn(site.world.hosts.host('cp-1'), 'mutated')
+  const reloads = () => mutated.mock.calls.filter(([what]) => what === 'systemctl reload multipathd.service').length
+  const withLonghorn = (text: string) =>
+    text.replace('  machines:', '  components: { longhorn: { replicas: 1 } }\n  machines:')
+  await prepare(site, (text) => text)
+  expect(reloads()).toBe(0)
+  expect(await prepare(site, withLonghorn)).toMatchObject({ outcome: 'succeeded' })
+  await prepare(site, withLonghorn)
+  expect(reloads()).toBe(1)
+})
