@@ -6,8 +6,11 @@ import type { Action } from '../executor/action.ts'
 import { withGpuType } from '../host/gpu/type-label.ts'
 import type { Lan } from '../lan/lan.ts'
 import { managedOf, taintsOf } from './node-mark.ts'
+import { awaitHealthyVolumes } from './volume-gate.ts'
 
-const TIMEOUT_MS = 120_000
+/** How long a change of the MIG layout waits for degraded volumes. */
+const VOLUMES_HEALTHY_WITHIN_SECONDS = 600
+const TIMEOUT_MS = 120_000 + VOLUMES_HEALTHY_WITHIN_SECONDS * 1000
 /** These annotations list the labels and taints that Slipway manages. No others are ever removed. */
 export const LABELS_ANNOTATION = 'slipway.dev/labels'
 export const TAINTS_ANNOTATION = 'slipway.dev/taints'
@@ -37,7 +40,12 @@ export const labelNode: Action<'label-node', Lan> = {
   },
   async apply(planned, lan, context) {
     const step = await withGpuType(planned, lan, context)
-    const node = await nodeOf(step, lan)
+    let node = await nodeOf(step, lan)
+    // The MIG manager may reboot the node as soon as it sees another layout.
+    if (changesMigLayout(step, node)) {
+      await awaitHealthyVolumes(step.node, VOLUMES_HEALTHY_WITHIN_SECONDS, lan, context)
+      node = await nodeOf(step, lan)
+    }
     const otherTaints: readonly Taint[] = taintsOf(node).filter(
       (taint) =>
         !step.taints.some((desired) => isSameTaint(taint, desired)) &&
@@ -64,6 +72,11 @@ export const labelNode: Action<'label-node', Lan> = {
       },
     )
   },
+}
+
+function changesMigLayout({ labels, removeLabels }: Step<'label-node'>, { metadata }: KubeObject): boolean {
+  const [before, layout] = [metadata.labels?.[MIG_LABEL], labels[MIG_LABEL]]
+  return layout === undefined ? before !== undefined && removeLabels.includes(MIG_LABEL) : layout !== before
 }
 
 async function nodeOf(step: Step<'label-node'>, lan: Lan): Promise<KubeObject> {

@@ -39,7 +39,7 @@ export async function awaitHealthyVolumes(
     if (waiting.length === 0) return undefined
     return pending(`waiting for Longhorn to rebuild ${listVolumes(waiting)}`, {
       code: 'kube.volumes-degraded',
-      what: `${node} was not drained, because these Longhorn volumes are still degraded after ${timeoutSeconds} s: ${listVolumes(waiting)}`,
+      what: `${node} was left in service, because these Longhorn volumes are still degraded after ${timeoutSeconds} s: ${listVolumes(waiting)}`,
       where: node,
       remedy:
         'Wait until `kubectl -n longhorn-system get volumes` shows them healthy, or lower their replica count if too few nodes remain. Then comment `/slipway apply`.',

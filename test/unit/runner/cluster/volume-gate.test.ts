@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import type { KubeApi, ObjectRef } from '../../../../runner/clients/kube-api.ts'
 import type { Lan } from '../../../../runner/lan/lan.ts'
 import { drainNode } from '../../../../runner/cluster/drain-node.ts'
+import { labelNode } from '../../../../runner/cluster/label-node.ts'
 import { removeNode } from '../../../../runner/cluster/remove-node.ts'
 import { assertNoLastReplica } from '../../../../runner/cluster/volume-gate.ts'
 import { Problem } from '../../../../src/core/model/problem.ts'
@@ -49,6 +50,12 @@ function site(replicasAt: (elapsedMs: number) => Replicas | undefined) {
     kube,
     drain: (name: string) =>
       drainNode.apply({ kind: 'drain-node', cluster: 'home', node: name, timeoutSeconds: 600 }, lan, context),
+    label: (labels: Record<string, string>) =>
+      labelNode.apply(
+        { kind: 'label-node', cluster: 'home', node: 'a', labels, removeLabels: [], taints: [], removeTaints: [] },
+        lan,
+        context,
+      ),
     remove: (name: string) =>
       removeNode.apply({ kind: 'remove-node', cluster: 'home', node: name, role: 'worker' }, lan, context),
     cordonedAt: () => cordonedAt,
@@ -59,6 +66,15 @@ test('a drain waits until a rebuilding volume is healthy', async () => {
   const { drain, cordonedAt } = site((now) => ({ a: 'healthy', b: now < 60_000 ? 'rebuilding' : 'healthy' }))
   await drain('a')
   expect(cordonedAt()).toBe(60_000)
+})
+
+test.each([
+  ['nvidia.com/mig.config', 60_000],
+  ['tier', 0],
+])('with a rebuilding volume, the label %s is set after %i ms', async (key, patchedAt) => {
+  const { label, cordonedAt } = site((now) => ({ a: 'healthy', b: now < 60_000 ? 'rebuilding' : 'healthy' }))
+  await label({ [key]: 'all-1g.10gb' })
+  expect(cordonedAt()).toBe(patchedAt)
 })
 
 test('a volume that stays degraded stops the drain before the node is cordoned', async () => {
