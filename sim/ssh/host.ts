@@ -148,6 +148,8 @@ export class SimHost {
   /** A change to the GPUs or to Secure Boot takes effect at the next boot. */
   gpus: readonly Gpu[] = []
   secureBoot = false
+  /** Ubuntu has no prebuilt NVIDIA modules for the running kernel. */
+  kernelNeedsDkms = false
   nvidiaModule: NvidiaModule | undefined
   /** Resolves when the last slow unit has started or failed. */
   started: Promise<void> = Promise.resolve()

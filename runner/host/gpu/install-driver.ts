@@ -39,7 +39,7 @@ export const findGpuDriver: Action<'find-gpu-driver', Lan> = {
   async check({ target, branch }, lan, { signal }) {
     const { gpu } = await inspectGpus(target, lan, signal)
     if (hasDesiredDriver(gpu, branch)) return 'done'
-    const { stdout } = await tryScript(lan, target, OFFERED_BRANCHES, { timeoutMs: SCRIPT_TIMEOUT_MS, signal })
+    const { stdout } = await tryScript(lan, target, OFFERED_BRANCHES, { timeoutMs: SCRIPT_TIMEOUT_MS, signal, parameters: { SIGNED: signedOnly(gpu) } })
     return chooseBranch(gpu, branch, branchesIn(stdout)) === undefined ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
@@ -65,7 +65,7 @@ export const installGpuDriver: Action<'install-gpu-driver', Lan> = {
     await runDriverScript(step, lan, context, INSTALL, {
       BRANCH: String(branch),
       OPEN: usesOpenModules(before.gpu.devices, branch) ? '-open' : '',
-      SIGNED: before.gpu.secureBoot === 'enabled' ? 'yes' : '',
+      SIGNED: signedOnly(before.gpu),
     })
     // The installation takes minutes, in which another control plane may have failed.
     await rebootGate(target.machine, lan, context)
@@ -97,6 +97,7 @@ async function selectBranch(
   const stdout = await runDriverScript(step, lan, context, LIST_BRANCHES, {
     REPOSITORIES: ubuntu ? '' : repositoryLines([cudaRepository(step, os)]),
     PACKAGES: ubuntu ? 'ubuntu-drivers-common - -' : '',
+    SIGNED: signedOnly(gpu),
   })
   const offered = branchesIn(stdout)
   const branch = chooseBranch(gpu, step.branch, offered)
@@ -110,6 +111,11 @@ async function selectBranch(
       'The driver was not changed. Set `driverBranch` to an offered branch that supports the GPU, use another OS release, or install a driver yourself.',
     retry: 'later',
   })
+}
+
+/** The scripts' parameter SIGNED. */
+function signedOnly({ secureBoot }: GpuInspection['gpu']): string {
+  return secureBoot === 'enabled' ? 'yes' : ''
 }
 
 function branchesIn(stdout: string): readonly number[] {

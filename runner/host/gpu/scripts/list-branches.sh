@@ -1,5 +1,5 @@
 # Sets up the source of driver packages and prints `branch=NNN` for each branch that it offers. Changes no driver.
-# Parameters: MODE (`apply`), FENCE, MARK, and REPOSITORIES and PACKAGES as in prepare-host.sh.
+# Parameters: MODE (`apply`), FENCE, MARK, SIGNED as in find-branches.sh, and REPOSITORIES and PACKAGES as in prepare-host.sh.
 
 set -u
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=a LC_ALL=C

@@ -45,6 +45,14 @@ test("does not change the driver if apt would remove one of the user's packages"
   expect(hosts.host('cp-1').packages).toEqual(before)
 })
 
+test('finds a branch for a kernel without prebuilt modules', async () => {
+  await using site = await gpuSite()
+  const host = site.world.hosts.host('cp-1')
+  host.kernelNeedsDkms = true
+  await install(site, '570')
+  expect(host.packages.has('nvidia-dkms-570-server')).toBe(true)
+})
+
 test('does not reboot a control plane if another one failed during the installation', async () => {
   await using site = await gpuSite()
   const host = site.world.hosts.host('cp-1')
