@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { CA_EXPIRY_WARNING_DAYS, daysUntil } from '../../src/core/certificates.ts'
-import { usesHostToolkit } from '../../src/core/gpus.ts'
+import { usesHostToolkit, usesOperatorDriver } from '../../src/core/gpus.ts'
 import type { HostFacts } from '../../src/core/model/facts.ts'
 import { assertFormat, FORMAT_PROBLEMS } from '../../src/core/model/format-version.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
@@ -73,7 +73,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
       ...(isInThisCluster(reported) && spec.machines.includes(machine) ? await updateFacts(spec, target, lan) : {}),
       ...(!isInAnotherCluster(reported) &&
       !isLeaving &&
-      (machine.gpus?.driver === 'host' || usesHostToolkit(spec, machine))
+      (machine.gpus?.driver === 'host' || usesOperatorDriver(machine) || usesHostToolkit(spec, machine))
         ? { gpu: (await inspectGpus(target, lan)).gpu }
         : {}),
       // Another cluster's certificates are not Slipway's concern.

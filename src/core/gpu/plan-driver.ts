@@ -1,3 +1,4 @@
+import { usesOperatorDriver } from '../gpus.ts'
 import { mirrored } from '../mirror.ts'
 import type { ProblemFields } from '../model/problem.ts'
 import type { StepId } from '../model/step.ts'
@@ -23,6 +24,29 @@ export function checkHostDrivers({ machines }: PlanContext): readonly ProblemFie
       ? []
       : (driverProblem(name, host.os, host.gpu, gpus.driverBranch) ?? []),
   )
+}
+
+/**
+ * Warns of hosts on which the GPU operator's driver would not load. These are no errors, because `values` may select a
+ * signed driver, and a running cluster must stay able to change.
+ */
+export function operatorDriverNotes({ machines }: PlanContext): readonly string[] {
+  return machines.flatMap(({ machine, host }) => {
+    const gpu = host?.gpu
+    if (!usesOperatorDriver(machine) || gpu === undefined || gpu.driver !== undefined) return []
+    const notes: string[] = []
+    // An enrolled DKMS key does not help, because the operator builds its module in a container.
+    if (gpu.secureBoot !== undefined)
+      notes.push(
+        `${machine.name} has Secure Boot enabled, so its kernel rejects the driver that the GPU operator builds. Disable Secure Boot, or set \`driver: host\``,
+      )
+    // NVIDIA's k8s-driver-manager unloads nouveau, which fails while it is in use.
+    if (gpu.nouveau === 'desktop')
+      notes.push(
+        `${machine.name} runs a desktop on the nouveau driver, so the GPU operator cannot load its own. Install your distribution's desktop NVIDIA driver, or disable the desktop`,
+      )
+    return notes
+  })
 }
 
 /** New machines get their driver before they join, while a reboot affects no pods. */

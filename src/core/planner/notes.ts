@@ -1,6 +1,7 @@
 import { type Addon, ADDON_NAMES, addonRelease, minorOf } from '../catalog/catalog.ts'
 import { distributionOf } from '../distributions/index.ts'
 import { undeclaredGpuNotes } from '../gpu/node-labels.ts'
+import { operatorDriverNotes } from '../gpu/plan-driver.ts'
 import { NODE_LOCAL_DNS, READ_ONLY_PORT } from '../kubelet.ts'
 import { infrastructures } from '../providers/index.ts'
 import { certificateNotes, expiredControlPlanes } from './certificates.ts'
@@ -38,6 +39,7 @@ export function planNotes(context: PlanContext): readonly string[] {
     ...infrastructures.flatMap((infrastructure) => infrastructure.notes(context)),
     ...unschedulableNotes(context),
     ...undeclaredGpuNotes(context),
+    ...operatorDriverNotes(context),
     ...unknownUpdateNotes(context),
     ...updatesOffNotes(context),
     ...retentionNotes(context),

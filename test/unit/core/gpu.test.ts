@@ -181,3 +181,16 @@ describe('node labels', () => {
     })
   })
 })
+
+test.each([
+  [{ secureBoot: 'enabled' }, ['Secure Boot']],
+  [{ secureBoot: 'dkms-key-enrolled' }, ['Secure Boot']],
+  [{ nouveau: 'desktop' }, ['nouveau']],
+  [{ nouveau: 'loaded' }, []],
+  [{ secureBoot: 'enabled', driver: '580.95.05' }, []],
+] as const)("with the operator's driver and %j, the plan warns of %j", (gpu, words) => {
+  const spec = gpuSpec({ driver: 'operator' }, { 'gpu-operator': {} })
+  const { notes = [], steps } = planOf(spec, withGpu(built(spec), { devices: [AMPERE], ...gpu }))
+  expect(notes.filter((note) => note.startsWith('gpu-1'))).toEqual(words.map((word) => expect.stringContaining(word)))
+  expect(steps).toEqual([])
+})
