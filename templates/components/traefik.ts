@@ -52,7 +52,11 @@ export const traefik = defineComponent('traefik', {
   chart: CHART,
   loadBalancerService: (_spec, { address }) => ({ name: 'Traefik', path: at('traefik'), address }),
   validate: (context, settings) => [...checkEntryPoints(context, settings), ...checkBind(context, settings)],
-  advise: (spec, settings) => [...unknownServiceAdvisories(spec), ...unboundAdvisories(spec, settings), ...optionalMachineAdvisories(spec, settings)],
+  advise: (spec, settings) => [
+    ...unknownServiceAdvisories(spec),
+    ...unboundAdvisories(spec, settings),
+    ...optionalMachineAdvisories(spec, settings),
+  ],
   renderLast: tcpRoutes,
   render: (spec, settings) => [renderComponent(spec, settings)],
 })

@@ -39,7 +39,11 @@ export const findGpuDriver: Action<'find-gpu-driver', Lan> = {
   async check({ target, branch }, lan, { signal }) {
     const { gpu } = await inspectGpus(target, lan, signal)
     if (hasDesiredDriver(gpu, branch)) return 'done'
-    const { stdout } = await tryScript(lan, target, OFFERED_BRANCHES, { timeoutMs: SCRIPT_TIMEOUT_MS, signal, parameters: { SIGNED: signedOnly(gpu) } })
+    const { stdout } = await tryScript(lan, target, OFFERED_BRANCHES, {
+      timeoutMs: SCRIPT_TIMEOUT_MS,
+      signal,
+      parameters: { SIGNED: signedOnly(gpu) },
+    })
     return chooseBranch(gpu, branch, branchesIn(stdout)) === undefined ? 'needed' : 'done'
   },
   async apply(step, lan, context) {

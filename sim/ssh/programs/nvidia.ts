@@ -74,7 +74,8 @@ const ubuntuDrivers: Program = ({ host, argv }) => {
   if (!/^list --gpgpu(?: --include-dkms)?$/.test(argv.join(' ')))
     return err('ubuntu-drivers: the simulator has no such command\n', 2)
   // As `get_kernel_update_warning` in ubuntu-drivers-common.
-  if (host.kernelNeedsDkms && !argv.includes('--include-dkms')) return out('Your running kernel requires DKMS modules\n')
+  if (host.kernelNeedsDkms && !argv.includes('--include-dkms'))
+    return out('Your running kernel requires DKMS modules\n')
   const drivers = UBUNTU_BRANCHES.filter((branch) => host.gpus.some(({ lastBranch }) => branch <= lastBranch)).flatMap(
     (branch) => [`${branch}-server`, `${branch}`],
   )

@@ -11,7 +11,9 @@ export const nodes: Check = async ({ kube, lan }) => {
   const offline = notReady.filter((name) => lan.spec.machines.some((one) => one.name === name && one.optional))
   const failed = notReady.filter((name) => !offline.includes(name))
   const skipped: readonly Finding[] =
-    offline.length === 0 ? [] : [{ about, state: 'not-looked-at', what: `optional and not Ready: ${offline.join(', ')}` }]
+    offline.length === 0
+      ? []
+      : [{ about, state: 'not-looked-at', what: `optional and not Ready: ${offline.join(', ')}` }]
   if (failed.length === 0) {
     const count = offline.length === 0 ? `all ${all.length}` : `${all.length - offline.length} of ${all.length}`
     return [{ about, state: 'fine', what: `${count} are Ready` }, ...skipped]

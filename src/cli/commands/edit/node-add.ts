@@ -51,7 +51,17 @@ export const nodeAdd: CommandSpec<AddOptions> = {
   run: (call) =>
     editCluster(call, async (cluster, workspace) => {
       if (cluster.spec !== undefined) builtSpec(cluster.spec)
-      const { role = 'worker', host, workstation, optional, gpus, reservedCpu, reservedMemory, label, taint } = call.options
+      const {
+        role = 'worker',
+        host,
+        workstation,
+        optional,
+        gpus,
+        reservedCpu,
+        reservedMemory,
+        label,
+        taint,
+      } = call.options
       if (workstation === true && host === undefined)
         throw badOption('--workstation is for an existing host', 'Pass --host USER@ADDRESS, or remove --workstation.')
       const reserved = defined({ cpu: numeric(reservedCpu), memory: reservedMemory })

@@ -54,7 +54,9 @@ export const access = z
       .array(openPort)
       .max(100)
       .default([])
-      .describe('Additional ports that the managed firewall opens on every machine, such as those of host-network pods.'),
+      .describe(
+        'Additional ports that the managed firewall opens on every machine, such as those of host-network pods.',
+      ),
     oidc: z
       .strictObject({
         issuer: z
