@@ -16,6 +16,7 @@ import { dnsAdvisories, externalDns } from './external-dns.ts'
 import { earlierFlannel, flannel } from './flannel.ts'
 import { admins } from './framework/admins.ts'
 import { argocdRoutes } from './framework/argocd-route.ts'
+import { repositoryAdvisories } from './framework/chart-repository.ts'
 import { withCniValues, withValuesSetting } from './framework/chart-values.ts'
 import { checkRendered } from './framework/check-rendered.ts'
 import { userCharts } from './framework/user-charts.ts'
@@ -129,6 +130,8 @@ export function advisoriesOf(spec: ClusterSpec, components: readonly Component[]
   })
   return [
     ...(spec.incompatible ?? []),
+    ...(spec.valuesWarnings ?? []),
+    ...repositoryAdvisories(spec),
     ...versionAdvisories(spec),
     ...own,
     ...importedAdvisories(spec, DEFINITIONS),

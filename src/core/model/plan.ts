@@ -51,7 +51,7 @@ export interface Plan {
 
 /** Covers the resolved versions, not how the file wrote them. */
 export function digestSpec(spec: ClusterSpec): string {
-  const { floatingVersions: _, ...resolved } = spec
+  const { floatingVersions: _, valuesWarnings: __, ...resolved } = spec
   return digest(resolved)
 }
 

@@ -74,12 +74,14 @@ function parse(rules: Rules, text: string, file: string, context: SpecContext): 
   const read = readSource(text, file, rules.spellings)
   if (!('source' in read)) return { problems: read.problems }
   const { source } = read
-  const { spec, problems: found } =
+  const { spec: resolved, problems: found } =
     valueAt(source.value, 'spec', 'imported') === undefined
       ? parseBuilt(rules.built, source, context)
       : parseImported(rules.imported, source, context)
   const problems = sortProblems(found.filter(({ code }) => context.applied !== true || !LATER_CHECKS.has(code)))
-  if (spec === undefined || !found.every(({ code }) => isTolerated(code, context))) return { problems }
+  if (resolved === undefined || !found.every(({ code }) => isTolerated(code, context))) return { problems }
+  const { valuesWarnings } = source
+  const spec = valuesWarnings.length === 0 ? resolved : { ...resolved, valuesWarnings }
   if (problems.length === 0) return { spec, problems }
   const incompatible = problems.map(({ code, what, remedy = '', line, column }) => {
     return { code, what, remedy: remedy.replace(/\.$/, ''), line, column }

@@ -4,8 +4,9 @@ import { clusterOfFile, POLICY_FILE, yamlNames } from '../layout.ts'
 import type { FileProblem, ProblemFields } from '../model/problem.ts'
 import type { ExceededLimit } from '../input-limits.ts'
 import { boundedDocuments } from '../yaml-documents.ts'
+import type { Difference } from './helm-yaml.ts'
 import { normalize } from './normalize/normalize.ts'
-import { repairText } from './normalize/text.ts'
+import { repairedLines, repairText } from './normalize/text.ts'
 import { syntaxProblems } from './syntax-problem.ts'
 import { type Path, type Place, plainValue } from './yaml-value.ts'
 
@@ -13,6 +14,8 @@ import { type Path, type Place, plainValue } from './yaml-value.ts'
 export const MAX_FILE_BYTES = 256 * 1024
 /** The maximum number of syntax errors reported. A file with more is probably not YAML. */
 const MAX_SYNTAX_PROBLEMS = 10
+/** The maximum number of warnings about `values`, and of lines in each. */
+const MAX_WARNINGS = 20
 
 const SHORTEN = 'Keep only settings in this file: move manifests under apps/, and use ranges such as w-{1..9}.'
 const LIMIT_PROBLEMS: Readonly<Record<ExceededLimit['limit'], { readonly code: string; readonly remedy?: string }>> = {
@@ -35,6 +38,8 @@ export interface SourceText {
   readonly value: unknown
   /** Non-fatal YAML errors, such as duplicate keys. The caller must report them. */
   readonly problems: readonly FileProblem[]
+  /** Where Helm would read the text of `values` differently. Each names its line. */
+  readonly valuesWarnings: readonly Difference[]
   /** The scalar at `path` as it was typed. */
   textAt(path: Path): string | undefined
   /** A problem at the value of `path`, at its key with `at: 'key'`, or at the nearest parent that exists. */
@@ -99,7 +104,8 @@ export function readSource(
       ],
     }
 
-  const converted = plainValue(document.contents, problem)
+  const repaired = repairedLines(written, text)
+  const converted = plainValue(document.contents, problem, (offset) => repaired.has(position(offset).line))
   const problems = [...syntax, ...converted.problems]
   if (!problems.every(isRecoverable)) return { problems }
   const { value, place: root } = normalize(schema, { value: converted.value, place: converted.root })
@@ -107,6 +113,7 @@ export function readSource(
     source: {
       value,
       problems,
+      valuesWarnings: valuesWarnings(converted.differences, (offset) => position(offset).line),
       textAt: (path) => path.reduce<Place | undefined>((place, part) => place?.inner.get(part), root)?.text,
       problemAt(path, fields, at = 'value') {
         let place = root
@@ -119,6 +126,20 @@ export function readSource(
       },
     },
   }
+}
+
+/** One warning for each kind of difference, so that a pasted file with fifty `yes` gives one line. */
+function valuesWarnings(
+  differences: ReadonlyMap<number, Difference>,
+  lineAt: (offset: number) => number,
+): readonly Difference[] {
+  const sorted = [...differences].sort(([a], [b]) => a - b)
+  return [...Map.groupBy(sorted, ([, { what }]) => what)].slice(0, MAX_WARNINGS).map(([what, group]) => {
+    const lines = [...new Set(group.map(([offset]) => lineAt(offset)))]
+    const more = lines.length > MAX_WARNINGS ? ` and ${lines.length - MAX_WARNINGS} more` : ''
+    const where = `line${lines.length > 1 ? 's' : ''} ${lines.slice(0, MAX_WARNINGS).join(', ')}${more}`
+    return { what: printable(`\`values\`, ${where}: ${what}`), remedy: group[0]?.[1].remedy ?? '' }
+  })
 }
 
 /** True for what a leading or trailing `---` leaves. */

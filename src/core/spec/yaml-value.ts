@@ -1,6 +1,9 @@
 import { isAlias, isMap, isScalar, isSeq, type Node, type Scalar } from 'yaml'
+import { canonical } from '../canonical.ts'
 import { isRecord } from '../model/conditions.ts'
 import type { FileProblem, ProblemFields } from '../model/problem.ts'
+import { type Difference, helmNumber, KEY_BEFORE_MERGE, keyDifference, REPAIRED_TEXT, valueDifference } from './helm-yaml.ts'
+import { EXTENSION_KEY } from './normalize/words.ts'
 
 /** Limits the values after alias expansion, which stops alias bombs. The largest example has about 600. */
 const MAX_VALUES = 20_000
@@ -23,16 +26,32 @@ export interface Place {
 
 type MutablePlace = { key: number; value: number; text?: string | undefined; inner: Map<string | number, MutablePlace> }
 
-/** Converts YAML nodes to plain data and records each value's position. Aliases and merge keys are expanded. */
+/** `anchors` is a top-level `x-` key. Its content has no meaning until an alias uses it. */
+type Section = 'settings' | 'values' | 'anchors'
+
+function sectionOf(parent: Section, name: string, value: unknown, depth: number): Section {
+  if (parent !== 'settings') return parent
+  if (depth <= 1 && EXTENSION_KEY.test(name)) return 'anchors'
+  return name === 'values' && !isScalar(value) ? 'values' : 'settings'
+}
+
+/**
+ * Converts YAML nodes to plain data and records each value's position. Aliases and merge keys are expanded.
+ * @param isRepaired - True if the line at an offset is not as the user wrote it.
+ */
 export function plainValue(
   contents: Node | null,
   problem: (offset: number, fields: Omit<ProblemFields, 'where'>) => FileProblem,
+  isRepaired: (offset: number) => boolean,
 ): {
   readonly value: unknown
   readonly root: Place
   readonly problems: readonly FileProblem[]
+  /** Where Helm would read `values` differently, by offset. */
+  readonly differences: ReadonlyMap<number, Difference>
 } {
   const problems: FileProblem[] = []
+  const differences = new Map<number, Difference>()
   // Filled in document order, because a YAML alias refers to the most recent anchor with its name.
   const anchors = new Map<string, Node>()
   const visited = new Set<Node>()
@@ -47,7 +66,13 @@ export function plainValue(
     return undefined
   }
 
-  const convert = (node: Node | null, place: MutablePlace, depth: number, inValues = false): unknown => {
+  const note = (offset: number, difference: Difference | undefined): void => {
+    const found = difference ?? (isRepaired(offset) ? REPAIRED_TEXT : undefined)
+    if (found !== undefined) differences.set(offset, found)
+  }
+
+  const convert = (node: Node | null, place: MutablePlace, depth: number, section: Section): unknown => {
+    const inValues = section === 'values'
     const offset = node?.range?.[0] ?? place.key
     place.value = offset
     // A string can stand for a list, as in `a, b`, so each of its words counts.
@@ -76,19 +101,21 @@ export function plainValue(
           `no anchor is named "${node.source}"`,
           'Define the anchor before this alias. If the * is part of a value, such as a wildcard, quote the value.',
         )
-      return convert(target, place, depth, inValues)
+      return convert(target, place, depth, section)
     }
     if ((isScalar(node) || isMap(node) || isSeq(node)) && node.anchor !== undefined && !visited.has(node))
       anchors.set(node.anchor, node)
     visited.add(node)
     if (isScalar(node)) {
       place.text = node.source
-      return scalar(node.value, node.source, offset, inValues)
+      const value = scalar(node.value, node.source, offset, section)
+      if (inValues) note(offset, valueDifference(node, value))
+      return value
     }
     if (isSeq(node))
       return node.items.map((item, i) => {
         const entry = item as Node | null
-        return convert(entry, inside(place, i, entry?.range?.[0] ?? offset), depth + 1, inValues)
+        return convert(entry, inside(place, i, entry?.range?.[0] ?? offset), depth + 1, section)
       })
     if (!isMap(node))
       return fail(
@@ -107,12 +134,14 @@ export function plainValue(
         continue
       }
       if (name !== '<<' || (pair.key as Scalar).type !== 'PLAIN') {
-        const isValues = inValues || (name === 'values' && !isScalar(pair.value))
-        object[name] = convert(pair.value as Node | null, inside(place, name, at), depth + 1, isValues)
+        if (inValues) note(at, keyDifference(pair.key as Scalar, name))
+        const inner = sectionOf(section, name, pair.value, depth)
+        object[name] = convert(pair.value as Node | null, inside(place, name, at), depth + 1, inner)
         continue
       }
       const source = placeAt(at)
-      const value = convert(pair.value as Node | null, source, depth + 1, inValues)
+      const value = convert(pair.value as Node | null, source, depth + 1, section)
+      if (inValues) for (const key of overwritten(object, value)) note(place.inner.get(key)?.key ?? at, KEY_BEFORE_MERGE)
       if (!Array.isArray(value)) merged.push({ value, place: source })
       else for (const [i, item] of value.entries()) merged.push({ value: item, place: source.inner.get(i) })
     }
@@ -131,24 +160,37 @@ export function plainValue(
     return object
   }
 
-  const scalar = (value: unknown, source: string | undefined, offset: number, inValues: boolean): unknown => {
+  const scalar = (value: unknown, source: string | undefined, offset: number, section: Section): unknown => {
     if ((typeof value !== 'number' && typeof value !== 'bigint') || source === undefined) return value
-    if (/^[-+]?0[0-9]/.test(source))
+    const hasLeadingZero = /^[-+]?0[0-9]/.test(source)
+    if (hasLeadingZero && section === 'settings')
       fail(
         offset,
         'spec.ambiguous-number',
         `"${source}" is ambiguous: some YAML parsers read it as ${Number(source)} and others as octal`,
         'Remove the leading zeros, or quote the value if it is a string.',
       )
-    // Charts expect numbers in Helm values, such as a ratio of 0.8.
-    if (inValues && Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER) return Number(value)
+    if (section === 'values') {
+      // Charts expect numbers, such as a ratio of 0.8 or a file mode of 0755.
+      const number = Number(hasLeadingZero ? helmNumber(source) : value)
+      return Math.abs(number) <= Number.MAX_SAFE_INTEGER ? number : source
+    }
     // Decimal numbers stay strings, because `1.30` is a version and not 1.3.
     return Number.isSafeInteger(value) ? value : source
   }
 
   const root = placeAt(0)
-  const value = convert(contents, root, 0)
-  return { value, root, problems }
+  const value = convert(contents, root, 0, 'settings')
+  return { value, root, problems, differences }
+}
+
+/** The keys of `object` to which a merge key's map, or list of maps, gives another value. */
+function overwritten(object: Readonly<Record<string, unknown>>, merged: unknown): readonly string[] {
+  const maps = [merged].flat().filter(isRecord)
+  return Object.keys(object).filter((key) => {
+    const map = maps.find((one) => Object.hasOwn(one, key))
+    return map !== undefined && canonical(map[key] ?? null) !== canonical(object[key] ?? null)
+  })
 }
 
 function placeAt(key: number): MutablePlace {

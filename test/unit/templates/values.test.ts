@@ -156,6 +156,39 @@ charts:
   ])('rejects %s', (charts, code) => {
     expect(codes(`charts: { ${charts} }`)).toEqual([code])
   })
+
+  const wiki = (repository: string) =>
+    specWith(`charts: { wiki: { repository: '${repository}', version: 1.0.0 } }`)
+
+  test.each([
+    ['oci://r.example/charts/wiki', 'would pull `charts/wiki/wiki`. Remove `/wiki` from it.'],
+    ['oci://r.example/charts/docs', 'set `chart: docs`'],
+    ['https://github.com/example/charts', 'web page'],
+    ['https://artifacthub.io/packages/helm/example/wiki', 'web page'],
+  ])('warns about the repository %s, and leaves it as written', (repository, note) => {
+    expect(plan(wiki(repository)).plan?.notes).toContainEqual(expect.stringContaining(note))
+    expect(sourceOf(wiki(repository), 'wiki')).toMatchObject({ repository, chart: 'wiki' })
+  })
+
+  test.each([
+    'oci://r.example/charts/wiki:1.0.0',
+    'oci://r.example/charts/wiki@sha256:00',
+    'https://c.example/index.yaml',
+    'https://c.example/wiki-1.0.0.tgz',
+  ])('a new cluster cannot have the repository %s', (repository) => {
+    expect(plan(wiki(repository)).problems).toMatchObject([{ code: 'spec.chart-repository' }])
+  })
+
+  test.each([
+    'oci://r.example/wiki/',
+    'oci://r.example:5000',
+    'oci://wiki',
+    'oci://r.example/helm/charts',
+    'https://c.example/wiki',
+    'https://github.com/example/charts/raw/gh-pages',
+  ])('accepts the repository %s without a warning', (repository) => {
+    expect(blueprint(wiki(repository)).advisories).toEqual([])
+  })
 })
 
 test.each(['charts-and-values', 'gitops-engines'])('every example in the %s guide is valid and has a plan', (page) => {

@@ -40,6 +40,13 @@ export function repairText(written: string): string {
   return repaired.join('\n')
 }
 
+/** The numbers of the lines, from 1, in which {@link repairText} replaced characters. */
+export function repairedLines(written: string, repaired: string): ReadonlySet<number> {
+  if (!NEEDS_REPAIR.test(written)) return new Set()
+  const [before = [], after = []] = [written, repaired].map((text) => text.replace(/^\ufeff/, '').split(/\r\n?|\n/))
+  return new Set(before.flatMap((line, i) => (line === after[i] ? [] : [i + 1])))
+}
+
 function repairLine(written: string): string {
   const line = written.replace(/^(\s*)–(?=\s)/, '$1-')
   let repaired = ''
