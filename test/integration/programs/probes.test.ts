@@ -1,6 +1,6 @@
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempDisposableSync, readFileSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdtempDisposableSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -21,6 +21,7 @@ const PASSWORD = 'a "b" \\c $(d) &e'
 async function run(script: string, env: Readonly<Record<string, string>>): Promise<string> {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'slipway-probe-'))
   symlinkSync(program('redis-cli'), join(directory.path, 'valkey-cli'))
+  symlinkSync(join(import.meta.dirname, 'ak.py'), join(directory.path, 'ak'))
   const pod = probePod('probe', { namespace: 'default', script, image: 'unused', env: {} })
   const [container] = (pod['spec'] as { containers: { command: string[] }[] }).containers
   const [shell = '', ...args] = container!.command.map((word) => word.split('$$').join('$'))
@@ -121,6 +122,24 @@ test('Authentik: needs a trusted chain and a ready server', async () => {
   expect(await run('authentik', env)).toContain('SSL certificate')
   delete routes['GET /-/health/ready/']
   expect(await run('authentik', { ...env, CA })).toContain('readiness endpoint returned HTTP 404')
+})
+
+test('Authentik: sets the password of akadmin once, and reports one that was not stored', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'slipway-ak-'))
+  const DATABASE = join(directory.path, 'users.json')
+  const rotate = (env = {}) => run('authentik-password', { DATABASE, AUTHENTIK_BOOTSTRAP_PASSWORD: PASSWORD, ...env })
+  const store = (users: object) => writeFileSync(DATABASE, JSON.stringify(users))
+  const stored = (): unknown => JSON.parse(readFileSync(DATABASE, 'utf8'))
+  const ada = { username: 'ada', password: 'hers', is_active: true, saves: 0 }
+  const admin = { username: 'akadmin', password: 'old', is_active: false, saves: 0 }
+
+  expect(await rotate()).toContain('No such file')
+  store([ada])
+  expect([await rotate(), stored()]).toEqual(['passed', [ada]])
+  store([ada, admin])
+  expect(await rotate({ LOSE_WRITES: 'yes' })).toBe('the new password of akadmin was not stored\n')
+  expect([await rotate(), await rotate()]).toEqual(['passed', 'passed'])
+  expect(stored()).toEqual([ada, { ...admin, password: PASSWORD, saves: 1 }])
 })
 
 test('JupyterHub: logs in with the XSRF token', async () => {
