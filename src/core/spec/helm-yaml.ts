@@ -19,7 +19,8 @@ export function helmNumber(text: string): number | undefined {
   // After a leading point, an underscore counts only between two digits.
   const digits = text.replaceAll(/^[-+\d]/.test(text) ? /_/g : /(?<=\d)_(?=\d)/g, '')
   const [, sign, prefixed] = PREFIXED.exec(digits) ?? []
-  if (prefixed === undefined) return DECIMAL.test(digits) && Number.isFinite(Number(digits)) ? Number(digits) : undefined
+  if (prefixed === undefined)
+    return DECIMAL.test(digits) && Number.isFinite(Number(digits)) ? Number(digits) : undefined
   const size = Number(prefixed.replace(/^0(?=\d)/, '0o'))
   if (size > 2 ** 64) return undefined
   return sign === '-' ? -size : size
@@ -42,14 +43,20 @@ function isResolved({ tag, type }: Scalar): boolean {
 /** @param value - What Slipway passes on for the scalar. */
 export function valueDifference(node: Scalar, value: unknown): Difference | undefined {
   if (ENCODING_TAGS.has(node.tag ?? ''))
-    return { what: 'Helm reads this tagged value as a string, and Slipway does not', remedy: 'Write it in quotes, without the tag' }
+    return {
+      what: 'Helm reads this tagged value as a string, and Slipway does not',
+      remedy: 'Write it in quotes, without the tag',
+    }
   if (typeof value !== 'string' || !isResolved(node)) return undefined
   if (NOT_FINITE.test(value))
     return { what: `\`${value}\` is a string here, but Helm rejects it in a values file`, remedy: 'Quote it' }
   const read = helmBoolean(value) ?? helmNumber(value)
   if (read === undefined) return undefined
   if (Math.abs(Number(read)) > Number.MAX_SAFE_INTEGER)
-    return { what: 'a number this large is a string here, but a rounded number in a Helm values file', remedy: 'Quote it' }
+    return {
+      what: 'a number this large is a string here, but a rounded number in a Helm values file',
+      remedy: 'Quote it',
+    }
   return {
     what: `\`${value}\` is a string here, but ${read} in a Helm values file`,
     remedy: `Write \`${read}\`, or quote it to keep the string`,

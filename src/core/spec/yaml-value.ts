@@ -2,7 +2,14 @@ import { isAlias, isMap, isScalar, isSeq, type Node, type Scalar } from 'yaml'
 import { canonical } from '../canonical.ts'
 import { isRecord } from '../model/conditions.ts'
 import type { FileProblem, ProblemFields } from '../model/problem.ts'
-import { type Difference, helmNumber, KEY_BEFORE_MERGE, keyDifference, REPAIRED_TEXT, valueDifference } from './helm-yaml.ts'
+import {
+  type Difference,
+  helmNumber,
+  KEY_BEFORE_MERGE,
+  keyDifference,
+  REPAIRED_TEXT,
+  valueDifference,
+} from './helm-yaml.ts'
 import { EXTENSION_KEY } from './normalize/words.ts'
 
 /** Limits the values after alias expansion, which stops alias bombs. The largest example has about 600. */
@@ -141,7 +148,8 @@ export function plainValue(
       }
       const source = placeAt(at)
       const value = convert(pair.value as Node | null, source, depth + 1, section)
-      if (inValues) for (const key of overwritten(object, value)) note(place.inner.get(key)?.key ?? at, KEY_BEFORE_MERGE)
+      if (inValues)
+        for (const key of overwritten(object, value)) note(place.inner.get(key)?.key ?? at, KEY_BEFORE_MERGE)
       if (!Array.isArray(value)) merged.push({ value, place: source })
       else for (const [i, item] of value.entries()) merged.push({ value: item, place: source.inner.get(i) })
     }

@@ -46,7 +46,9 @@ function checkIndex({ repository }: UserChart): Advisory | undefined {
     return { code, what: 'names the index file', remedy: 'Remove `/index.yaml` from it' }
   const remedy = 'Use the URL that the chart gives for `helm repo add`'
   if (/\.(?:tgz|tar\.gz)$/.test(repository)) return { code, what: 'names a chart archive', remedy }
-  const isPage = /^https?:\/\/(?:artifacthub\.io\/packages\/|github\.com\/[^/]+\/[^/]+(?:\/?$|\/tree\/))/.test(repository)
+  const isPage = /^https?:\/\/(?:artifacthub\.io\/packages\/|github\.com\/[^/]+\/[^/]+(?:\/?$|\/tree\/))/.test(
+    repository,
+  )
   // Only a warning, because a mirror may serve an index for it.
   return isPage ? { what: 'is a web page and not a Helm repository', remedy } : undefined
 }

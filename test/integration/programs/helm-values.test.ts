@@ -25,7 +25,8 @@ function helmReads(input: string): Record<string, unknown> | undefined {
 }
 
 function slipwayReads(text: string) {
-  const entry = '  charts:\n    echo:\n      repository: https://charts.example.org\n      version: 1.0.0\n      values:\n'
+  const entry =
+    '  charts:\n    echo:\n      repository: https://charts.example.org\n      version: 1.0.0\n      values:\n'
   const { spec, problems } = parse(example('home').text + entry + text.replaceAll(/^/gm, ' '.repeat(8)))
   expect(problems, text).toEqual([])
   return { values: spec!.charts!['echo']!.values!, warnings: spec!.valuesWarnings ?? [] }

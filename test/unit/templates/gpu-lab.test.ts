@@ -103,7 +103,7 @@ describe('Rancher', () => {
   })
 
   test('is installed after the operator that decrypts SOPS files, and its Fleet gets the age identity', () => {
-    const result = built({ 'gitops.secrets': { sops: true } })
+    const result = built()
     const steps = planCluster(result.spec, result, noFacts(result.spec.name)).plan?.steps ?? []
     const step = (id: string) => steps.find((one) => one.id === id)
     expect(step('install-engine/fleet')?.after).toContainEqual(expect.stringMatching(/^apply-component\/sops/))

@@ -157,8 +157,7 @@ charts:
     expect(codes(`charts: { ${charts} }`)).toEqual([code])
   })
 
-  const wiki = (repository: string) =>
-    specWith(`charts: { wiki: { repository: '${repository}', version: 1.0.0 } }`)
+  const wiki = (repository: string) => specWith(`charts: { wiki: { repository: '${repository}', version: 1.0.0 } }`)
 
   test.each([
     ['oci://r.example/charts/wiki', 'would pull `charts/wiki/wiki`. Remove `/wiki` from it.'],

@@ -103,7 +103,9 @@ spec:
       labels: { node-type: gpu }
       taints: ['nvidia.com/gpu=present:NoSchedule']
 
-  gitops: { engine: fleet }
+  gitops:
+    engine: fleet
+    secrets: { sops: true, separate: true }
 
   access: { sshFrom: [10.20.0.0/24] }
 

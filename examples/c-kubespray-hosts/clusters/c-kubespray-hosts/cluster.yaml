@@ -54,7 +54,10 @@ spec:
       taints: ['nvidia.com/gpu=present:NoSchedule']
       gpus: { nvidia: all, driver: none } # install Debian's driver; the operator has none for Debian
 
-  gitops: { engine: flux, interval: 1m }
+  gitops:
+    engine: flux
+    interval: 1m
+    secrets: { sops: true, separate: true }
 
   components:
     gpu-operator: { toolkit: true, dcgm: true, mig: none, timeSlicing: 4 }

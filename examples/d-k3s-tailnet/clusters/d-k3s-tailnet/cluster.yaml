@@ -46,7 +46,7 @@ spec:
   gitops:
     engine: flux
     interval: 1m
-    secrets: { sops: true }
+    secrets: { sops: true, separate: true }
 
   backup:
     etcd:
