@@ -7,6 +7,7 @@ import { existingEngineStatus } from '../cluster/gitops/existing-engine.ts'
 import { isForeignRecord } from '../cluster/gitops/ownership.ts'
 import { readRecord } from '../cluster/gitops/record.ts'
 import type { Lan } from '../lan/lan.ts'
+import { dumpFacts } from './dump-facts.ts'
 import { existingRecipients } from './existing-recipients.ts'
 import { commonFacts, gitopsFacts, keystoreFacts } from './kube-facts.ts'
 
@@ -53,7 +54,7 @@ export async function readImportedCluster(
   }))
   const { existing } = spec.gitops
   return {
-    kubernetes,
+    kubernetes: { ...kubernetes, ...(await dumpFacts(kube, spec)) },
     imported: { caFingerprint: spec.imported.caFingerprint, engines },
     ...(existing === undefined
       ? await gitopsFacts(lan, kube, own)

@@ -12,6 +12,7 @@ import type { KubeApi } from '../clients/kube-api.ts'
 import { readKubeconfig } from '../clients/kubeconfig.ts'
 import type { Lan } from '../lan/lan.ts'
 import { cniVersion } from './cni-version.ts'
+import { dumpFacts } from './dump-facts.ts'
 import { engineStatus } from '../cluster/gitops/engine-status.ts'
 import { localVolumes, volumeFacts } from '../../src/core/volumes/facts.ts'
 import { readVolumeState } from '../cluster/volumes/state.ts'
@@ -42,6 +43,7 @@ export async function kubeFacts(
       ...(await commonFacts(kube, record, nodes, controlPlanes)),
       made: { ...(await immutableSettings(kube, nodes)), ...endpointOf(lan) },
       ...(await cniVersion(kube, builtSpec(lan.spec).network.cni.kind)),
+      ...(await dumpFacts(kube, lan.spec)),
       ...(await managedGates(kube, record.get(GATES_RECORD))),
       ...(await managedOidc(kube, record.get(OIDC_RECORD))),
     },

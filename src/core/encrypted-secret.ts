@@ -102,7 +102,7 @@ export function orphanedCredentialWarnings(
 /** The plaintext manifest of a Secret, in the form that the cluster's engine expects after encryption. */
 export function secretManifest(
   spec: Pick<ClusterSpec, 'gitops'>,
-  { namespace, secret }: Pick<PlacedCredential, 'namespace' | 'secret'>,
+  { namespace, secret, labels }: Pick<PlacedCredential, 'namespace' | 'secret' | 'labels'>,
   values: Readonly<Record<string, string>>,
 ): KubeObject {
   const metadata = { name: secret, namespace }
@@ -112,11 +112,15 @@ export function secretManifest(
     return {
       apiVersion: 'v1',
       kind: 'Secret',
-      metadata: { ...metadata, ...literal },
+      metadata: { ...metadata, ...(labels && { labels }), ...literal },
       type: 'Opaque',
       stringData: values,
     }
-  return { ...SOPS_OPERATOR_KIND, metadata, spec: { secretTemplates: [{ name: secret, stringData: values }] } }
+  return {
+    ...SOPS_OPERATOR_KIND,
+    metadata,
+    spec: { secretTemplates: [{ name: secret, ...(labels && { labels }), stringData: values }] },
+  }
 }
 
 /** The problem for encrypted files in a cluster that has SOPS disabled. */

@@ -61,7 +61,7 @@ const DATABASE = `${NAME}-postgresql`
  */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const { namespace, secret, host } = settings
-  const postgres = database({
+  const postgres = database(spec, {
     name: DATABASE,
     namespace,
     instances: spec.components.postgresql?.instances ?? 1,

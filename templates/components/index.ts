@@ -42,6 +42,7 @@ import { versionAdvisory } from './shared/chart.ts'
 import type { ComponentDefinition } from './shared/definition.ts'
 import { validateComponents } from './shared/validate.ts'
 import { sopsOperator } from './sops-operator.ts'
+import { checkDumps, postgresqlDumps } from './storage/dumps.ts'
 import { longhorn } from './storage/longhorn.ts'
 import { snapshots } from './storage/snapshots.ts'
 import { velero, veleroAdvisories } from './storage/velero.ts'
@@ -92,7 +93,8 @@ export const componentRegistry: ComponentRegistry = {
   schema: componentSettings,
   check(draft) {
     const unavailable = checkImported(draft)
-    const problems = unavailable.length > 0 ? unavailable : validateComponents(DEFINITIONS, draft)
+    const problems =
+      unavailable.length > 0 ? unavailable : [...validateComponents(DEFINITIONS, draft), ...checkDumps(draft)]
     return problems.length > 0 ? problems : checkRendered(draft, builtInComponents)
   },
 }
@@ -166,7 +168,14 @@ function renderDefinitions(spec: ClusterSpec): readonly Component[] {
     last.push(...(definition.renderLast?.(spec, settings) ?? []))
   }
   const monitors = spec.imported === undefined ? hubbleMonitor(spec) : []
-  return withNamespaces([...components, ...last, ...velero(spec), ...monitors, ...argocdRoutes(spec)])
+  return withNamespaces([
+    ...components,
+    ...last,
+    ...postgresqlDumps(spec),
+    ...velero(spec),
+    ...monitors,
+    ...argocdRoutes(spec),
+  ])
 }
 
 function renderNetwork(spec: ClusterSpec): readonly Component[] {

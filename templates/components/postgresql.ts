@@ -7,6 +7,7 @@ import type { Chart } from './shared/chart.ts'
 import { checkDatabaseHost } from './shared/databases.ts'
 import { at, checkVolumeClass, defineComponent, incompatible, type ValidationContext } from './shared/definition.ts'
 import { componentSchema, databaseFields, volume } from './shared/fields.ts'
+import { NOT_IN_VELERO } from './storage/velero.ts'
 
 const CHART: Chart = {
   name: 'cloudnative-pg',
@@ -34,7 +35,7 @@ export const postgresql = defineComponent('postgresql', {
   validate: (context, settings) => [...checkStorage(context, settings), ...checkDatabaseHost(context, 'postgresql')],
   renderShared: (spec) =>
     spec.components.postgresql === undefined && spec.components.authentik === undefined ? [] : [databaseOperator(spec)],
-  render: (_spec, settings) => [renderDatabase(settings)],
+  render: (spec, settings) => [renderDatabase(spec, settings)],
 })
 
 function checkStorage(context: ValidationContext, { storage }: Settings): readonly FileProblem[] {
@@ -69,9 +70,9 @@ function databaseOperator(spec: ClusterSpec): Component {
  * Applications connect to the Service `postgresql-rw`. If the spec names no Secret, the operator generates a password
  * in the Secret `postgresql-app`.
  */
-function renderDatabase(settings: Settings): Component {
+function renderDatabase(spec: ClusterSpec, settings: Settings): Component {
   const { namespace = 'postgresql', secret, storage, instances } = settings
-  return database({
+  return database(spec, {
     name: 'postgresql',
     namespace,
     instances,
@@ -102,13 +103,16 @@ interface Database extends Pick<Component, 'name' | 'namespace' | 'credentials'>
 }
 
 /** A CloudNativePG Cluster. It is retained when the component is removed. */
-export function database({ name, namespace, credentials = [], ...settings }: Database): Component {
+export function database(spec: ClusterSpec, { name, namespace, credentials = [], ...settings }: Database): Component {
   const { instances, storage, initdb, parameters } = settings
+  // Files that are copied while the server runs are no backup, so Velero leaves a database to its dumps.
+  const excluded = spec.postgresqlBackup && spec.volumeBackup && { labels: NOT_IN_VELERO }
   const cluster: KubeObject = {
     apiVersion: 'postgresql.cnpg.io/v1',
     kind: 'Cluster',
-    metadata: { name, namespace },
+    metadata: { name, namespace, ...excluded },
     spec: {
+      ...(excluded && { inheritedMetadata: excluded }),
       instances,
       // A PodDisruptionBudget for a single instance would block every drain of its node.
       enablePDB: instances > 1,

@@ -1,4 +1,10 @@
-import { type BackupState, describeBackup, formatMinute } from '../../core/model/backup-state.ts'
+import {
+  type BackupState,
+  describeBackup,
+  describeDump,
+  type DumpState,
+  formatMinute,
+} from '../../core/model/backup-state.ts'
 import { describeDifference } from '../../core/model/drift.ts'
 import type { Instant } from '../../core/model/facts.ts'
 import type { Job } from '../../core/model/job.ts'
@@ -67,6 +73,16 @@ export function backupEvent(cluster: string, backup: BackupState): Event | undef
     occurrence: backup.overdue ? `taken ${backup.newest}` : `uploaded ${backup.copied}`,
     title: `${cluster}: a backup is overdue`,
     text: `${sentence(describeBackup(backup))}\nRun \`slipway backup now ${cluster}\` on the runner to see the cause.`,
+  }
+}
+
+export function dumpEvent(cluster: string, dump: DumpState): Event | undefined {
+  if (!dump.overdue) return undefined
+  return {
+    type: 'backup.overdue',
+    occurrence: `dumped ${dump.component} ${dump.newest ?? dump.since}`,
+    title: `${cluster}: a database dump is overdue`,
+    text: `${sentence(describeDump(dump))}\nRun \`slipway dumps now ${cluster}\` on the runner to see the cause.`,
   }
 }
 

@@ -1,5 +1,5 @@
 import type * as z from 'zod'
-import { backupState } from '../../core/model/backup-state.ts'
+import { backupState, dumpStates } from '../../core/model/backup-state.ts'
 import { certificateRows, type KeyRow } from '../../core/report/key-table.ts'
 import { after } from '../app.ts'
 import { currentDrift } from '../status/current-drift.ts'
@@ -18,6 +18,7 @@ import {
   backupEvent,
   certificateEvent,
   driftEvent,
+  dumpEvent,
   expiringTokenEvent,
   jobEvent,
   misconfiguredRunnerEvent,
@@ -81,6 +82,7 @@ export const watchClusterTask: TaskDefinition<ClusterKey> = {
       ...volumes.due,
       drift && driftEvent(name, drift),
       backup && backupEvent(name, backup),
+      ...(facts ? dumpStates(facts) : []).map((dump) => dumpEvent(name, dump)),
       certificateEvent(
         name,
         certificates.filter((row) => isDue(row, true)),

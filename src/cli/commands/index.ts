@@ -118,6 +118,21 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./backup/restore.ts')).backupRestore,
   },
   {
+    name: 'dumps now',
+    summary: 'Dump the PostgreSQL databases to their bucket',
+    load: async () => (await import('./backup/dumps.ts')).dumpsNow,
+  },
+  {
+    name: 'dumps list',
+    summary: 'List the PostgreSQL dumps in the bucket',
+    load: async () => (await import('./backup/dumps.ts')).dumpsList,
+  },
+  {
+    name: 'dumps restore',
+    summary: 'Restore a PostgreSQL database from a dump',
+    load: async () => (await import('./backup/dumps.ts')).dumpsRestore,
+  },
+  {
     name: 'updates resume',
     summary: 'Resume unattended updates after a failure',
     load: async () => (await import('./updates-resume.ts')).updatesResume,

@@ -1,4 +1,11 @@
-import { backupState, describeBackup, formatMinute, type BackupState } from '../../core/model/backup-state.ts'
+import {
+  backupState,
+  describeBackup,
+  describeDump,
+  dumpStates,
+  formatMinute,
+  type BackupState,
+} from '../../core/model/backup-state.ts'
 import { engineProblem } from '../../core/engine-problem.ts'
 import { describeDifference, type Difference } from '../../core/model/drift.ts'
 import type { Facts } from '../../core/model/facts.ts'
@@ -43,7 +50,7 @@ export const status: CommandSpec<StatusOptions> = {
   details:
     'Inspects the machines using `runner.yaml`. With `--database` or an admin URL, it shows what the app has recorded instead. Both show drift from the applied spec. `--pods` and `--watch` read only the Kubernetes API and the local journal; see [Watch and diagnose a cluster](../how-to/watch-and-diagnose.md). Changes nothing.',
   output:
-    '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, updates?: { result?: { state: string, since: string }, pending: Record<string, string> }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, commit?, pull?, job?: Job, silentSince?: string, facts?, volumes?, drift?: { since: string, differences, remedy } }[] }',
+    '{ clusters: { cluster: string, facts?: Facts, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, dumps?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean }[], updates?: { result?: { state: string, since: string }, pending: Record<string, string> }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, commit?, pull?, job?: Job, silentSince?: string, facts?, volumes?, drift?: { since: string, differences, remedy } }[] }',
   exits: { 0: 'all clusters were inspected', 1: 'error' },
   async run(call) {
     const { options, args, globals, terminal, print, json } = call
@@ -69,6 +76,7 @@ export const status: CommandSpec<StatusOptions> = {
         ...(plan === undefined ? {} : { stepsLeft: plan.steps.length }),
         ...(drift && { drift }),
         ...(backup === undefined ? {} : { backup }),
+        ...(facts?.kubernetes?.dumps && { dumps: dumpStates(facts) }),
         ...(updates && { updates }),
       })),
     })
@@ -186,7 +194,7 @@ function statusText({
   const volumes = facts?.kubernetes?.volumes
   const volumeInfo = facts && volumes ? volumesText(cluster, volumes, Date.parse(facts.takenAt)) : ''
   const updateInfo = facts && updates ? updatesText(cluster, updates, facts) : ''
-  const state = `${facts === undefined ? '' : clusterState(facts)}${backupInfo}${updateInfo}${volumeInfo}`
+  const state = `${facts === undefined ? '' : clusterState(facts)}${backupInfo}${facts === undefined ? '' : dumpLines(facts)}${updateInfo}${volumeInfo}`
   const notes = (plan?.notes ?? [])
     .filter((note) => !planOnlyNotes.includes(note))
     .map((note) => `! ${visible(note)}\n`)
@@ -202,6 +210,16 @@ function backupLine(state: BackupState, cluster: string): string {
   if (state.uncopied) return `! ${describeBackup(state)}\n  → to see the error, run: slipway backup now ${cluster}\n`
   if (!state.overdue) return `  ${describeBackup(state)}\n`
   return `! ${describeBackup(state)}\n  → check that the runner is running, or take a backup now: slipway backup now ${cluster}\n`
+}
+
+function dumpLines(facts: Facts): string {
+  return dumpStates(facts)
+    .map((dump) =>
+      dump.overdue
+        ? `! ${visible(describeDump(dump))}\n  → to see the error, run: slipway dumps now ${facts.cluster}\n`
+        : `  ${visible(describeDump(dump))}\n`,
+    )
+    .join('')
 }
 
 async function fromApp({ options, args, terminal, print, json }: Call<AdminOptions>): Promise<number> {

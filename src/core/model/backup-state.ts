@@ -1,5 +1,5 @@
 import { lastTime } from '../cron.ts'
-import type { Facts, Instant } from './facts.ts'
+import type { DumpFacts, Facts, Instant } from './facts.ts'
 
 /** The grace period before a backup is reported as overdue. It covers a runner restart or a control plane upgrade. */
 const GRACE_MS = 3_600_000
@@ -43,6 +43,25 @@ export function backupState(spec: BackupSchedule, facts: Facts, lastRun?: Instan
     uncopied: spec.backup?.etcd.s3 !== undefined && !isMissing(newest) && isMissing(copied),
     ...(copied === undefined ? {} : { copied }),
   }
+}
+
+/** The backup status of a PostgreSQL database. */
+export interface DumpState extends DumpFacts {
+  readonly overdue: boolean
+}
+
+/** A dump is overdue if none has reached the bucket within the grace period of a scheduled time. */
+export function dumpStates({ kubernetes, takenAt }: Facts): readonly DumpState[] {
+  return (kubernetes?.dumps ?? []).map((dump) => {
+    const due = lastTime(dump.schedule, Date.parse(takenAt) - GRACE_MS)
+    return { ...dump, overdue: due !== undefined && Date.parse(dump.newest ?? dump.since) < due }
+  })
+}
+
+/** A one-line summary without final punctuation. */
+export function describeDump({ component, newest, overdue }: DumpState): string {
+  const last = newest === undefined ? 'no dump yet' : `latest dump ${formatMinute(newest)}`
+  return `${component}: ${last}${overdue ? ', overdue' : ''}`
 }
 
 /**

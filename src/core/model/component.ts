@@ -68,6 +68,8 @@ export interface Credential {
   /** Name of the Secret. */
   readonly secret: string
   readonly keys: readonly CredentialKey[]
+  /** Labels that the Secret is created with. */
+  readonly labels?: Readonly<Record<string, string>>
 }
 
 export type CredentialKey =

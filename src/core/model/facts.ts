@@ -111,6 +111,17 @@ export interface BackupFacts {
   readonly copied?: Instant
 }
 
+/** The CronJob that dumps a PostgreSQL database. */
+export interface DumpFacts {
+  /** The key of `spec.components` that the database belongs to. */
+  readonly component: string
+  readonly schedule: string
+  /** When the CronJob was created. */
+  readonly since: Instant
+  /** When a dump last reached the bucket. */
+  readonly newest?: Instant
+}
+
 export interface DiskFacts {
   readonly volume: string
   readonly sizeGiB: number
@@ -313,6 +324,8 @@ export type GateFlags = { readonly [Name in 'apiServer' | 'controllerManager' | 
 export interface KubernetesFacts {
   readonly version: string
   readonly nodes: Readonly<Record<string, NodeFacts>>
+  /** Absent unless the spec has `backup.postgresql` and the engine has installed it. */
+  readonly dumps?: readonly DumpFacts[]
   /** The immutable settings that the cluster was created with, as far as they can be observed. */
   readonly made?: {
     /** The ranges cover only the parts known to be in use, because K3s does not record the full ranges. */

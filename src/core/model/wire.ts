@@ -423,6 +423,17 @@ export const FactsJson = z.strictObject({
       oidc: z.strictObject({ stored: z.string().max(20_000), interrupted: z.literal(true).optional() }).optional(),
       featureGates: z.strictObject({ stored: GateFlags, interrupted: z.literal(true).optional() }).optional(),
       volumes: VolumeFacts.optional(),
+      dumps: z
+        .array(
+          z.strictObject({
+            component: z.string().max(63),
+            schedule: z.string().max(1_000),
+            since: InstantText,
+            newest: InstantText.optional(),
+          }),
+        )
+        .max(10)
+        .optional(),
       components: z.record(z.string().max(63), Hex64),
     })
     .optional(),

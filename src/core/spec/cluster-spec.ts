@@ -69,6 +69,8 @@ interface CommonSpec {
   readonly backup?: Backup
   /** `backup.volumes` in the file. */
   readonly volumeBackup?: VolumeBackup
+  /** `backup.postgresql` in the file. */
+  readonly postgresqlBackup?: PostgresqlBackup
   /**
    * Versions that the file does not pin. Their fields above hold the catalog's default until `withRunningVersions`
    * replaces it with the running version.
@@ -120,6 +122,15 @@ export interface VolumeBackup {
   /** Empty means all. */
   readonly namespaces: readonly string[]
   readonly values?: Values | undefined
+}
+
+export interface PostgresqlBackup {
+  /** Five cron fields, UTC. */
+  readonly schedule: string
+  readonly keep: number
+  readonly s3: BackupBucket
+  readonly region: string
+  readonly image?: string | undefined
 }
 
 export interface BackupBucket {

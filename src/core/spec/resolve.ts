@@ -86,6 +86,7 @@ export function resolve(
     ...(input.storage && { storage: input.storage }),
     ...resolveBackup(input.backup),
     ...(input.backup?.volumes === undefined ? {} : { volumeBackup: input.backup.volumes }),
+    ...(input.backup?.postgresql && { postgresqlBackup: input.backup.postgresql }),
     floatingVersions: floatingVersions(input),
   }
   const machinePath = (machine: spec.Machine): Path => paths.get(machine) ?? ['spec', 'machines']
@@ -142,6 +143,7 @@ export function resolveImported(
     upgrades: { parallel: 1, drainTimeoutSeconds: durationSeconds(DRAIN_TIMEOUT) },
     ...(input.storage && { storage: input.storage }),
     ...(input.backup?.volumes === undefined ? {} : { volumeBackup: input.backup.volumes }),
+    ...(input.backup?.postgresql && { postgresqlBackup: input.backup.postgresql }),
     floatingVersions: isManaged ? floatingOf({ engine: version }) : {},
   }
 }

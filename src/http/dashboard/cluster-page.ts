@@ -4,7 +4,7 @@ import type { Page } from '../../app/dashboard/paging.ts'
 import type { RunView } from '../../app/dashboard/runs.ts'
 import type { Viewer } from '../../app/dashboard/sessions.ts'
 import { ENGINE_TITLES, engineProblem } from '../../core/engine-problem.ts'
-import { formatMinute } from '../../core/model/backup-state.ts'
+import { dumpStates, formatMinute } from '../../core/model/backup-state.ts'
 import { getOwn } from '../../core/planner/context.ts'
 import type { KeyRow } from '../../core/report/key-table.ts'
 import {
@@ -74,7 +74,8 @@ export function clusterPage(viewer: Viewer, view: ClusterView, history: Page<Run
           now,
         ),
       )}
-      ${isImported ? section('Certificates and backups', IMPORTED) : [section('Certificates', certificates(keys.filter(isCertificate), now)), section('Backups', backups(view, now))]}`,
+      ${isImported ? section('Certificates and backups', IMPORTED) : [section('Certificates', certificates(keys.filter(isCertificate), now)), section('Backups', backups(view, now))]}
+      ${databaseDumps(view, now)}`,
   )
 }
 
@@ -173,6 +174,20 @@ function keyTable(keys: readonly KeyRow[], now: number): Markup {
 function certificates(keys: readonly KeyRow[], now: number): Markup {
   const rows = keys.map(({ key, what, due }) => [key, what, due?.slice(0, 10), due && dueTime(due, now)])
   return table(['Node', 'Type', 'Valid until', 'Expires'], rows, 'No certificates were observed yet.')
+}
+
+function databaseDumps({ facts }: ClusterView, now: number): readonly Content[] {
+  return (facts ? dumpStates(facts.facts) : []).map(({ component, schedule, newest, overdue }) => {
+    const current: Status = newest === undefined ? ['quiet', 'None yet'] : ['good', 'Up to date']
+    return section(
+      `Dumps of ${component}`,
+      figures([
+        ['Status', mark(overdue ? ['bad', 'Overdue'] : current)],
+        ['Latest', newest && relativeTime(newest, now)],
+        ['Schedule (UTC)', html`<code>${schedule}</code>`],
+      ]),
+    )
+  })
 }
 
 function backups({ spec, facts, backup }: ClusterView, now: number): Markup {

@@ -3,7 +3,8 @@ import { isBundled } from '../../../src/core/distributions/index.ts'
 import { yamlDocument } from '../../../src/core/manifest.ts'
 import type { Advisory } from '../../../src/core/model/blueprint.ts'
 import type { Component, Credential, Values } from '../../../src/core/model/component.ts'
-import type { ClusterSpec, VolumeBackup } from '../../../src/core/spec/cluster-spec.ts'
+import { SOPS_OPERATOR } from '../../../src/core/sops-operator.ts'
+import type { BackupBucket, ClusterSpec, VolumeBackup } from '../../../src/core/spec/cluster-spec.ts'
 import { withValues } from '../../../src/core/values.ts'
 import { engineChart, hasOptionalMachine } from '../engine-component.ts'
 import type { Chart } from '../shared/chart.ts'
@@ -22,6 +23,31 @@ const REPOSITORY_PASSWORD: Credential = {
   ],
 }
 
+/** Velero skips an object with this label, and the volumes of such a pod. */
+export const NOT_IN_VELERO = { 'velero.io/exclude-from-backup': 'true' } as const
+
+export function bucketCredential({ bucket, secret }: BackupBucket): Credential {
+  return {
+    secret,
+    keys: [
+      { name: 'AWS_ACCESS_KEY_ID', text: `access key for the bucket ${bucket}`, from: 'asked' },
+      { name: 'AWS_SECRET_ACCESS_KEY', text: 'its secret key', from: 'asked' },
+    ],
+  }
+}
+
+/** Where each engine reads its deploy key. Flux has the age identity there too. */
+const ENGINE_NAMESPACES = { flux: ['flux-system'], argocd: ['argocd'], fleet: ['fleet-local'], none: [] } as const
+
+/**
+ * The namespaces with the repository password, the deploy key and the age identity. Velero uploads Secrets
+ * unencrypted, and a rebuilt cluster gets these from Git and the runner.
+ */
+function keyNamespaces({ gitops: { engine, secrets } }: ClusterSpec): readonly string[] {
+  const operator = secrets.sops && engine !== 'flux' ? [SOPS_OPERATOR.namespace] : []
+  return [NAME, ...ENGINE_NAMESPACES[engine], ...operator]
+}
+
 /**
  * Velero with one schedule. Volume data is copied to the bucket, because a snapshot is lost with its storage.
  * @see https://velero.io/docs/v1.18/file-system-backup/
@@ -29,10 +55,6 @@ const REPOSITORY_PASSWORD: Credential = {
 export function velero(spec: ClusterSpec): readonly Component[] {
   const backup = spec.volumeBackup
   if (backup === undefined) return []
-  const keys = [
-    { name: 'AWS_ACCESS_KEY_ID', text: `access key for the bucket ${backup.s3.bucket}`, from: 'asked' },
-    { name: 'AWS_SECRET_ACCESS_KEY', text: 'its secret key', from: 'asked' },
-  ] as const
   const chart = engineChart(spec, CHART, {
     name: NAME,
     namespace: NAME,
@@ -40,7 +62,7 @@ export function velero(spec: ClusterSpec): readonly Component[] {
     values: values(spec, backup),
     waitsFor: usesSnapshots(spec) ? ['snapshot-classes'] : [],
     disableWait: hasOptionalMachine(spec),
-    credentials: [{ secret: backup.s3.secret, keys }, REPOSITORY_PASSWORD],
+    credentials: [bucketCredential(backup.s3), REPOSITORY_PASSWORD],
   })
   return [withValues(chart, backup.values)]
 }
@@ -59,6 +81,7 @@ function values(spec: ClusterSpec, { schedule, keepFor, s3, region, namespaces }
   const template = {
     ttl: keepFor,
     includedNamespaces: namespaces.length === 0 ? ['*'] : namespaces,
+    ...(namespaces.length === 0 ? { excludedNamespaces: keyNamespaces(spec) } : {}),
     defaultVolumesToFsBackup: true,
     ...(snapshots ? { snapshotMoveData: true, resourcePolicy: { kind: 'configmap', name: `${NAME}-volumes` } } : {}),
   }
@@ -91,10 +114,10 @@ function values(spec: ClusterSpec, { schedule, keepFor, s3, region, namespaces }
   }
 }
 
-/** Names the data that a backup would silently leave out. */
+/** Names the data that a backup would silently leave out, and the keys that it would expose. */
 export function veleroAdvisories(spec: ClusterSpec): readonly Advisory[] {
   if (spec.volumeBackup === undefined) return []
-  const { jupyterhub, longhorn, 'local-path': localPath } = spec.components
+  const { authentik, jupyterhub, longhorn, postgresql, 'local-path': localPath } = spec.components
   const localClass = localPath?.class ?? (isBundled(spec, 'local-storage') ? 'local-path' : undefined)
   const home = jupyterhub?.home
   const advisories: Advisory[] = []
@@ -107,6 +130,17 @@ export function veleroAdvisories(spec: ClusterSpec): readonly Advisory[] {
     advisories.push({
       what: 'Velero backs up a JupyterHub home only while its server runs',
       remedy: `Also back up the storage behind ${home.class}, or use \`longhorn\` with \`snapshots\` for homes`,
+    })
+  const exposed = spec.volumeBackup.namespaces.filter((namespace) => keyNamespaces(spec).includes(namespace))
+  if (exposed.length > 0)
+    advisories.push({
+      what: `Velero uploads the keys in ${exposed.join(' and ')} unencrypted`,
+      remedy: `Remove ${exposed.join(' and ')} from \`backup.volumes.namespaces\``,
+    })
+  if ((postgresql ?? authentik) !== undefined && spec.postgresqlBackup === undefined)
+    advisories.push({
+      what: "Velero's copy of a running PostgreSQL may not be restorable",
+      remedy: 'Add `backup.postgresql`, which takes consistent dumps',
     })
   return advisories
 }

@@ -143,6 +143,20 @@ test('reports an overdue backup once while no newer one is taken', async () => {
   ])
 })
 
+test('reports an overdue database dump once', async () => {
+  const { h, runner, phone, upload } = await start()
+  await merged(h)
+  const facts = await finishRun(h, runner)
+  const now = await h.app.store.now()
+  const dumps = [{ component: 'postgresql', schedule: '0 * * * *', since: now, newest: now }]
+  const dumped = { ...facts, kubernetes: { ...facts.kubernetes!, dumps } }
+  await upload(dumped)
+  expect(phone.of('backup.overdue')).toEqual([])
+  await upload(dumped, 3 * HOUR_MS)
+  await upload(dumped, HOUR_MS)
+  expect(phone.of('backup.overdue')).toMatchObject([{ text: expect.stringContaining('slipway dumps now home') }])
+})
+
 test('reports certificates and keys when their dates arrive, without new facts', async () => {
   const { h, runner, phone, upload } = await start()
   h.forge.push('main', { [POLICY_FILE]: policy('rotation: { deployKeys: 30d }') })

@@ -7,6 +7,7 @@ import { type CommonDraft, type Check, problemAt } from '../draft.ts'
 export const backup: Check<CommonDraft> = (draft) => [
   ...checkEtcd(draft),
   ...checkSchedule(draft, 'volumes', draft.spec.volumeBackup?.schedule),
+  ...checkSchedule(draft, 'postgresql', draft.spec.postgresqlBackup?.schedule),
 ]
 
 function checkEtcd(draft: CommonDraft): readonly FileProblem[] {

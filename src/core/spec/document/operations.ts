@@ -20,6 +20,12 @@ const bucket = z.strictObject({
   secret: secretName.describe('The name of the Secret that holds the access key.'),
 })
 
+const region = z
+  .string()
+  .regex(/^[A-Za-z0-9_-]{1,63}$/, 'must be a region such as eu-central-1')
+  .default('us-east-1')
+  .describe("The bucket's region.")
+
 /** These values become flags in a static pod's manifest, so they must be plain YAML scalars without spaces. */
 const flagValue = z
   .string()
@@ -111,16 +117,31 @@ export const backup = z
         s3: bucket.describe(
           "The destination bucket. Backups are stored under the cluster's name. `slipway secrets new` creates `secret` in the namespace velero.",
         ),
-        region: z
-          .string()
-          .regex(/^[A-Za-z0-9_-]{1,63}$/, 'must be a region such as eu-central-1')
-          .default('us-east-1')
-          .describe("The bucket's region."),
+        region,
         namespaces: z.array(dnsLabel).max(200).default([]).describe('The namespaces to back up. Empty means all.'),
         values: helmValues,
       })
       .optional()
       .describe('Backups of namespaces and volumes with Velero.'),
+    postgresql: z
+      .strictObject({
+        schedule: cron.default('0 2 * * *').describe('A cron schedule, in UTC.'),
+        keep: z.int().min(1).max(500).default(14).describe('The number of dumps to retain of each database.'),
+        s3: bucket.describe(
+          "The destination bucket. `slipway secrets new` creates `secret` in each database's namespace.",
+        ),
+        region,
+        image: z
+          .string()
+          .max(300)
+          .regex(/^[a-z0-9][-\w./:@]*$/, 'must be an image such as ghcr.io/cloudnative-pg/postgresql:18')
+          .optional()
+          .describe(
+            'The image with `pg_dump`, whose major version must not be older than the server. Defaults to PostgreSQL 18.',
+          ),
+      })
+      .optional()
+      .describe('Encrypted dumps of the databases of the `postgresql` and `authentik` components.'),
   })
   .optional()
   .describe('Scheduled backups.')

@@ -1,0 +1,111 @@
+import { expect, test } from 'vitest'
+import { parseDocument } from 'yaml'
+import type { KubeApi } from '../../../runner/clients/kube-api.ts'
+import { dumpFacts } from '../../../runner/facts/dump-facts.ts'
+import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { engineOf } from '../../../src/blueprint/engines.ts'
+import { missingCredentials, secretManifest } from '../../../src/core/encrypted-secret.ts'
+import { valueAt } from '../../../src/core/json.ts'
+import { dumpStates } from '../../../src/core/model/backup-state.ts'
+import { type Facts, noFacts } from '../../../src/core/model/facts.ts'
+import { example, parse } from '../core/spec/home.ts'
+
+type Changes = Readonly<Record<string, unknown>>
+
+const s3 = { endpoint: 'https://s3.example.org', bucket: 'backups', secret: 'bucket' }
+const DUMPS = { 'backup.postgresql': { s3 } }
+const VELERO = { 'backup.volumes': { s3 } }
+const labels = { 'velero.io/exclude-from-backup': 'true' }
+
+/** Example D, which has PostgreSQL and Authentik, with other values below `spec`. */
+function parsed(changes: Changes) {
+  const { path, text } = example('d-k3s-tailnet')
+  const document = parseDocument(text)
+  for (const [key, value] of Object.entries(changes))
+    if (value === undefined) document.deleteIn(['spec', ...key.split('.')])
+    else document.setIn(['spec', ...key.split('.')], value)
+  return parse(String(document), path)
+}
+
+function built(changes: Changes) {
+  const { spec, problems } = parsed(changes)
+  expect(problems).toEqual([])
+  const { components, advisories = [] } = blueprint(spec!)
+  const source = (name: string) => components.find((one) => one.name === name)?.source
+  const object = (name: string) => valueAt(source(name), 'objects', 0)
+  return { spec: spec!, components, source, object, notes: advisories.map(({ what }) => what).join('\n') }
+}
+
+test('each database gets a CronJob that logs in at its Service, and nothing else changes', () => {
+  const { object, components } = built({ 'backup.postgresql': { s3, schedule: '0 2 * * 7' } })
+  for (const [name, value] of [
+    ['postgresql-dump', 'postgresql-rw'],
+    ['authentik-postgresql-dump', 'authentik-postgresql-rw'],
+  ] as const) {
+    expect(object(name)).toMatchObject({ kind: 'CronJob', spec: { schedule: '0 2 * * 0', timeZone: 'Etc/UTC' } })
+    const pod = valueAt(object(name), 'spec', 'jobTemplate', 'spec', 'template', 'spec')
+    expect(valueAt(pod, 'initContainers', 0, 'env')).toContainEqual({ name: 'PGHOST', value })
+  }
+  expect(components.filter(({ name }) => !name.endsWith('-dump'))).toEqual(built({}).components)
+})
+
+test.each<[string, Changes]>([
+  ['no database to dump', { ...DUMPS, 'components.postgresql': undefined, 'components.authentik': undefined }],
+  ['never runs', { 'backup.postgresql': { s3, schedule: '0 3 31 2 *' } }],
+  ['already holds a password', { 'backup.postgresql': { s3: { ...s3, secret: 'postgresql-dump' } } }],
+])('reports "%s"', (what, changes) => {
+  expect(parsed(changes).problems).toContainEqual(expect.objectContaining({ what: expect.stringContaining(what) }))
+})
+
+test('Velero leaves out a database and its password once it has dumps', () => {
+  const without = built(VELERO)
+  expect(JSON.stringify(without.object('postgresql'))).not.toContain('velero.io')
+  expect(without.notes).toContain('running PostgreSQL')
+
+  const { spec, components, object, notes } = built({ ...VELERO, ...DUMPS })
+  for (const name of ['postgresql', 'authentik-postgresql'])
+    expect(object(name)).toMatchObject({ metadata: { labels }, spec: { inheritedMetadata: { labels } } })
+  expect(notes).not.toContain('running PostgreSQL')
+  const password = missingCredentials(spec, components, new Set()).find(({ secret }) => secret === 'postgresql-dump')!
+  const manifest = (engine: 'flux' | 'fleet') => secretManifest({ gitops: { ...spec.gitops, engine } }, password, {})
+  expect(manifest('flux')).toMatchObject({ metadata: { labels } })
+  expect(manifest('fleet')).toMatchObject({ spec: { secretTemplates: [{ labels }] } })
+})
+
+test.each(['flux', 'argocd', 'fleet'] as const)("Velero leaves out its own password and %s's keys", (engine) => {
+  const { spec, source } = built({ ...VELERO, gitops: { engine, secrets: { sops: true } } })
+  const keys = { deployKey: { privateKey: 'private', publicKey: 'public' }, ageIdentity: 'identity' }
+  const secrets = engineOf(engine)
+    .credentials(spec, keys)
+    .filter(({ kind }) => kind === 'Secret')
+  expect(secrets).toHaveLength(2)
+  expect(valueAt(source('velero'), 'values', 'schedules', 'volumes', 'template', 'excludedNamespaces')).toEqual([
+    ...new Set(['velero', ...secrets.map(({ metadata }) => metadata.namespace)]),
+  ])
+})
+
+test('a namespace with keys that the user lists is backed up, with a warning', () => {
+  const { source, notes } = built({ 'backup.volumes': { s3, namespaces: ['velero', 'photos'] } })
+  expect(JSON.stringify(source('velero'))).not.toContain('excludedNamespaces')
+  expect(notes).toContain('keys in velero unencrypted')
+})
+
+test.each([
+  ['0 2 * * *', undefined, '2026-11-21T02:59', false],
+  ['0 2 * * *', undefined, '2026-11-21T03:01', true],
+  ['0 2 * * *', '2026-11-21T02:03:00Z', '2026-11-22T02:59', false],
+  ['0 2 * * *', '2026-11-21T02:03:00Z', '2026-11-22T03:01', true],
+  ['*/15 * * * *', '2026-11-21T02:03:00Z', '2026-11-21T03:14', false],
+  ['*/15 * * * *', '2026-11-21T02:03:00Z', '2026-11-21T03:16', true],
+])('schedule %s, last success %s, at %s: overdue is %s', async (schedule, lastSuccessfulTime, now, overdue) => {
+  const cronJob = {
+    metadata: { creationTimestamp: '2026-11-20T12:00:00Z' },
+    spec: { schedule },
+    // A Job that started and failed does not count.
+    status: { lastSuccessfulTime, lastScheduleTime: `${now}:00Z` },
+  }
+  const kube = { get: async ({ name }: { name: string }) => (name === 'postgresql-dump' ? cronJob : undefined) }
+  const kubernetes = await dumpFacts(kube as unknown as KubeApi, parsed(DUMPS).spec!)
+  const facts = { ...noFacts('home'), takenAt: `${now}:00.000Z`, kubernetes } as Facts
+  expect(dumpStates(facts)).toMatchObject([{ component: 'postgresql', overdue }])
+})
