@@ -1,9 +1,14 @@
+import { basename } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { saveLogin } from '../../sim/ssh/tailscaled.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
+import { encryptedSecretFile, missingCredentials, secretManifest, secretSelection } from '../../src/core/encrypted-secret.ts'
+import { secretsDirectory } from '../../src/core/layout.ts'
+import { yamlDocument } from '../../src/core/manifest.ts'
 import { noFacts } from '../../src/core/model/facts.ts'
 import { planCluster } from '../../src/core/planner/plan-cluster.ts'
 import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
+import { encryptFile } from '../../src/secrets/sops/index.ts'
 import { REPOSITORY } from '../e2e/environment.ts'
 import { exampleDocument, type ExampleOptions, exampleSite, type ExampleSite, exampleSpec } from './example-site.ts'
 
@@ -20,6 +25,28 @@ async function checkTailnetServices(site: ExampleSite): Promise<void> {
   expect(await site.kubectl('-n', 'valkey', 'get', 'service', 'valkey', '-o', 'jsonpath={.spec.ports[0].port}')).toBe(
     '6379',
   )
+}
+
+/** Commits the components' Secrets, encrypted to the key that the run reported, and waits for the engine to deliver them. */
+async function deliverSecrets(site: ExampleSite, runComment: string): Promise<void> {
+  const { cluster } = site
+  const needed = missingCredentials(cluster, blueprint(cluster).components, new Set())
+  if (needed.length === 0) return
+  const keyGroups = [[/Secrets are encrypted to `(age1[0-9a-z]+)`/.exec(runComment)![1]!]]
+  const files: Record<string, string> = {}
+  for (const credential of needed) {
+    const file = encryptedSecretFile(cluster, credential)
+    const plaintext = yamlDocument(secretManifest(cluster, credential, { key: 'value' }))
+    const options = { file, format: 'yaml', keyGroups, selection: secretSelection(cluster), now: new Date() } as const
+    files[file] = Buffer.from(await encryptFile(plaintext, options)).toString()
+  }
+  const resources = ['welcome.yaml', ...Object.keys(files).map((file) => basename(file))]
+  files[`${secretsDirectory(cluster)}/kustomization.yaml`] = yamlDocument({ resources })
+  await site.forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files })
+  for (const { namespace, secret } of needed) {
+    const read = () => site.kubectl('-n', namespace, 'get', 'secret', secret, '-o', 'jsonpath={.data.key}')
+    expect(await site.until(`Secret ${namespace}/${secret}`, async () => (await read()) || undefined)).toBe(btoa('value'))
+  }
 }
 
 const STORIES: readonly Story[] = [
@@ -119,7 +146,9 @@ describe.each(STORIES)('example $name', (story) => {
     const pull = await site.openPullRequest({ [site.file]: site.text })
     expect(await site.plan(pull)).toContain(`a new cluster of ${site.cluster.machines.length} machines`)
     await site.forge.merge(REPOSITORY, pull.number, 'ada')
-    expect(await site.run(pull)).toContain(`### \`${story.name}\`: done`)
+    const runComment = await site.run(pull)
+    expect(runComment).toContain(`### \`${story.name}\`: done`)
+    await deliverSecrets(site, runComment)
     const { kubernetes } = await site.facts(site.text)
     for (const { name } of site.cluster.machines) expect(kubernetes?.nodes[name]?.ready).toBe(true)
     await story.check(site, pull)

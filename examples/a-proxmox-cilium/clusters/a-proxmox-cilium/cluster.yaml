@@ -81,6 +81,9 @@ spec:
         - { name: cephfs-retain, reclaim: Retain }
     gpu-device-plugin: {}
     dcgm: {}
-    monitoring: { host: grafana.home.example.org, storage: { class: cephfs, size: 50Gi } }
+    monitoring:
+      host: grafana.home.example.org
+      storage: { class: cephfs, size: 50Gi }
+      grafanaStorage: { class: cephfs, size: 1Gi }
     cert-manager: { issuer: { selfSigned: true } }
     gateway: { class: cilium, address: 10.0.4.200, hosts: ['*.home.example.org'] }
