@@ -2,7 +2,12 @@ import { basename } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { saveLogin } from '../../sim/ssh/tailscaled.ts'
 import { blueprint } from '../../src/blueprint/blueprint.ts'
-import { encryptedSecretFile, missingCredentials, secretManifest, secretSelection } from '../../src/core/encrypted-secret.ts'
+import {
+  encryptedSecretFile,
+  missingCredentials,
+  secretManifest,
+  secretSelection,
+} from '../../src/core/encrypted-secret.ts'
 import { secretsDirectory } from '../../src/core/layout.ts'
 import { yamlDocument } from '../../src/core/manifest.ts'
 import { noFacts } from '../../src/core/model/facts.ts'
@@ -45,7 +50,9 @@ async function deliverSecrets(site: ExampleSite, runComment: string): Promise<vo
   await site.forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files })
   for (const { namespace, secret } of needed) {
     const read = () => site.kubectl('-n', namespace, 'get', 'secret', secret, '-o', 'jsonpath={.data.key}')
-    expect(await site.until(`Secret ${namespace}/${secret}`, async () => (await read()) || undefined)).toBe(btoa('value'))
+    expect(await site.until(`Secret ${namespace}/${secret}`, async () => (await read()) || undefined)).toBe(
+      btoa('value'),
+    )
   }
 }
 

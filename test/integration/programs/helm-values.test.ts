@@ -28,7 +28,7 @@ function slipwayReads(text: string) {
   const entry =
     '  charts:\n    echo:\n      repository: https://charts.example.org\n      version: 1.0.0\n      values:\n'
   const { spec, problems } = parse(example('home').text + entry + text.replaceAll(/^/gm, ' '.repeat(8)))
-  expect(problems, text).toEqual([])
+  expect({ text, problems }).toEqual({ text, problems: [] })
   return { values: spec!.charts!['echo']!.values!, warnings: spec!.valuesWarnings ?? [] }
 }
 

@@ -20,7 +20,7 @@ test.each(['a-proxmox-cilium', 'b-k3s-gpu-lab', 'c-kubespray-hosts', 'd-k3s-tail
     writeFileSync(join(folder, '.sops.yaml'), rules.replaceAll('age1…', RECIPIENT))
     const run = async (...argv: string[]) => {
       const { status, out, err } = await slipway(folder, argv, { answers: Array.from({ length: 20 }, () => 'typed') })
-      expect(status, out + err).toBe(0)
+      if (status !== 0) throw new Error(out + err)
     }
     await run('render')
     await run('secrets', 'new', name)

@@ -41,7 +41,7 @@ test("does not warn a user who sets Grafana's persistence in `values`", () => {
 
 test('warns of local volumes on an optional machine, unless a taint keeps pods off it', () => {
   const warning = 'volumes may be created on'
-  expect(built({}).warnings).toContain(`${warning} laptop`)
+  expect(built({ 'machines.1.taints': ['workstation=true:PreferNoSchedule'] }).warnings).toContain(`${warning} laptop`)
   expect(built({ 'machines.1.taints': ['workstation=true:NoSchedule'] }).warnings).not.toContain(warning)
 })
 

@@ -33,7 +33,7 @@ spec:
       workstation: true
       optional: true
       reserved: { cpu: 4, memory: 12Gi }
-      taints: ['workstation=true:PreferNoSchedule']
+      taints: ['workstation=true:NoSchedule'] # keeps the databases' local volumes off a machine that sleeps
     - name: gpu-box
       role: worker
       host: 100.101.1.3
