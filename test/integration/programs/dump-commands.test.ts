@@ -1,0 +1,85 @@
+// `slipway dumps` against a real kube-apiserver with its Job and CronJob controllers. The test ends the pods.
+import { mkdtempDisposableSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { openLocalApi } from '../../../lab/controllers/local-api.ts'
+import { createDialer } from '../../../runner/clients/dial.ts'
+import { kubeClient } from '../../../runner/clients/kube-client.ts'
+import { systemClock } from '../../../runner/clients/system-clock.ts'
+import { valueAt } from '../../../src/core/json.ts'
+import type { KubeObject } from '../../../src/core/model/component.ts'
+import { EXIT_NOT_EMPTY } from '../../../templates/components/storage/dump-scripts.ts'
+import { postgresqlDumps } from '../../../templates/components/storage/dumps.ts'
+import { importedSite } from '../../unit/runner/imported/site.ts'
+import { program } from './program.ts'
+
+const DUMP = '20261121T020000Z-7441234567890123456.dump'
+const POLL = { timeout: 60_000, interval: 100 }
+const namespace = 'postgresql'
+
+test('only a Job that succeeded counts as a dump, and the commands report how their pods ended', async () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'slipway-dumps-'))
+  await using api = await openLocalApi('127.0.0.1', directory.path, {
+    etcd: program('etcd'),
+    'kube-apiserver': program('kube-apiserver'),
+    'kube-controller-manager': program('kube-controller-manager'),
+  })
+  await using stack = new AsyncDisposableStack()
+  const kube = stack.adopt(kubeClient(api.kubeconfig, createDialer(), systemClock), (client) => client.close())
+  using site = importedSite(api.kubeconfig)
+  const s3 = { endpoint: 'https://s3.example.org', bucket: 'dumps', secret: 'dumps-s3' }
+  site.spec({
+    gitops: { engine: 'flux' },
+    components: { postgresql: { storage: { size: '1Gi', class: 'disk' } } },
+    backup: { postgresql: { s3, schedule: '0 0 29 2 *' } },
+  })
+  const run = async (command: string) => {
+    const { status, out, err } = await site.run(command)
+    return `${out}${err}exit ${status}`
+  }
+  expect(await run('dumps list home')).toContain('dump.not-installed')
+
+  const [component] = await site.withLan(async ({ spec }) => postgresqlDumps(spec))
+  const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
+  await kube.apply([
+    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace, labels } },
+    { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace } },
+    ...(valueAt(component, 'source', 'objects') as KubeObject[]),
+  ])
+
+  let pod: KubeObject | undefined
+  /** Runs a command, and ends the last container of its pod in this way. */
+  async function runUntil(command: string, exitCode: number, message: string) {
+    const output = run(command)
+    const pending = async () => ([pod] = await kube.list('v1', 'Pod', { fieldSelector: 'status.phase=Pending' }))
+    await expect.poll(pending, POLL).toHaveLength(1)
+    const name = valueAt(pod, 'spec', 'containers', 0, 'name')
+    const containerStatuses = [{ name, state: { terminated: { exitCode, message } } }]
+    const status = { phase: exitCode === 0 ? 'Succeeded' : 'Failed', containerStatuses }
+    const path = `/api/v1/namespaces/${namespace}/pods/${pod!.metadata.name}/status`
+    expect((await api.call('PATCH', path, { status }, 'application/merge-patch+json')).body).not.toHaveProperty('code')
+    return output
+  }
+
+  expect(await runUntil('dumps now home', 1, 'AccessDenied')).toMatch(/AccessDenied.*exit 1$/s)
+  await expect.poll(async () => valueAt(await kube.list('batch/v1', 'Job'), 0, 'status', 'failed'), POLL).toBe(1)
+  expect(await run('status home')).toContain('postgresql: no dump yet')
+  expect(await runUntil('dumps now home', 0, `${DUMP}\n`)).toContain(
+    `${DUMP} is in dumps/home.dumps/postgresql\nexit 0`,
+  )
+  await expect.poll(() => run('status home'), POLL).toContain('postgresql: latest dump')
+
+  expect(await runUntil('dumps list home', 0, `${DUMP}\n`)).toContain(`  ${DUMP}\nexit 0`)
+
+  const variables = () => valueAt(pod, 'spec', 'containers', 0, 'env')
+  expect(await run('dumps restore home latest')).toContain('is not the name of a dump')
+  expect(await run(`dumps restore home ${DUMP} --over lab`)).toContain("is not the cluster's name")
+  expect(await runUntil(`dumps restore home ${DUMP}`, EXIT_NOT_EMPTY, '')).toContain('pass --over home')
+  expect(variables()).toContainEqual({ name: 'OVERWRITE', value: 'no' })
+  expect(await runUntil(`dumps restore home ${DUMP}.bin --over home`, 0, '')).toMatch(/exit 0$/)
+  expect(variables()).toContainEqual({ name: 'OVERWRITE', value: 'yes' })
+
+  await kube.create({ ...pod!, metadata: { name: pod!.metadata.name, namespace } })
+  expect(await run(`dumps restore home ${DUMP}`)).toContain('dump.busy')
+})
