@@ -9,6 +9,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Log } from '../../src/ports/log.ts'
 import { readClusterFile } from './cluster-file.ts'
 import { siteProblems } from '../workflows/policy/policy.ts'
+import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { optionalMachines } from './verification/optional-machines.ts'
 import { revalidatePlan } from './verification/revalidate-plan.ts'
 import { forgetAppliedSpec, recordAppliedSpec } from '../state/applied-spec.ts'
@@ -147,7 +148,15 @@ async function backUp<Lan>(
   await using lan = await agent.lan.open({ repository, spec, fence: 0, registerDeployKey: noRegistration })
   await agent.lan.backUp(lan, (text) => agent.log.warn(`backup of ${spec.name}: ${text}`), signal)
   // The app shows the age of the latest backup. If this upload fails, the next one carries the same information.
-  await tryUpload(agent, repository, await agent.lan.gather(spec, lan))
+  await tryUpload(agent, repository, await gatherWithHealth(agent, spec, lan))
+}
+
+/** Plans do not need the health, so a failure to read it, such as a missing permission, must not hold back the facts. */
+async function gatherWithHealth<Lan>(agent: Agent<Lan>, spec: ClusterSpec, lan: Lan): Promise<Facts> {
+  const facts = await agent.lan.gather(spec, lan)
+  if (facts.kubernetes === undefined) return facts
+  const health = await agent.lan.health?.(lan).catch(() => undefined)
+  return health === undefined ? facts : { ...facts, health }
 }
 
 /** Gathers and uploads the facts that are requested or outdated. A failure for one cluster does not affect the others. */
@@ -170,7 +179,7 @@ async function uploadRequestedFacts<Lan>(agent: Agent<Lan>, clusters: readonly S
         fence: 0,
         registerDeployKey: noRegistration,
       })
-      await upload(agent, requested.repository, await agent.lan.gather(spec, lan))
+      await upload(agent, requested.repository, await gatherWithHealth(agent, spec, lan))
     } catch (error) {
       agent.log.warn(`cannot gather facts for ${requested.cluster}`, { error: redact(String(error)) })
     }

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import type { Facts, Instant } from '../../src/core/model/facts.ts'
+import type { ClusterHealth } from '../../src/core/model/health.ts'
 import type { RotationResult, RotationTaskRequest } from '../../src/core/model/wire.ts'
 import type { DeployKeyOutcome } from '../../src/core/model/wire.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
@@ -7,6 +8,7 @@ import { backupCluster } from '../backup/backup-cluster.ts'
 import { fileBackups } from '../state/backup-directory.ts'
 import { LONG_COPY_TIMEOUT_MS, tryCopyBackups } from '../backup/copy-backups.ts'
 import type { Lan } from '../lan/lan.ts'
+import { readHealth } from './observe/health.ts'
 import { openLan } from './open-lan.ts'
 import { systemClock } from '../clients/system-clock.ts'
 import type { RunnerConfig } from '../config.ts'
@@ -28,6 +30,8 @@ export interface LanAccess<Lan> {
     readonly removeDeployKey?: (fingerprint: string) => Promise<DeployKeyOutcome>
   }): Promise<Lan & AsyncDisposable>
   gather(spec: ClusterSpec, lan: Lan): Promise<Facts>
+  /** Reads usage and the state of workloads for the dashboard. */
+  health?(lan: Lan): Promise<ClusterHealth>
   /** Inspects a machine before or after an unattended update. */
   probe(machine: string, lan: Lan): Promise<HostProbe>
   /** Performs one action of a key rotation. */
@@ -46,6 +50,7 @@ export function lanAccess(config: RunnerConfig, keys: Keystore): LanAccess<Lan> 
   return {
     open: (input) => openLan(config, keys, input),
     gather: (spec, lan) => gatherFacts(spec, lan, archive.last(lan.repository, spec.name)),
+    health: readHealth,
     probe: probeHost,
     rotate,
     newestBackup: (repository, cluster) => fileBackups(keys, repository, cluster).newest(systemClock.now())?.takenAt,

@@ -17,6 +17,7 @@ import { probeHost } from '../../runner/host/probe-host.ts'
 import { fileKeystore, type Keystore } from '../../runner/state/keystore.ts'
 import { openLan } from '../../runner/workflows/open-lan.ts'
 import { runnerLoop } from '../../runner/agent/loop.ts'
+import { readHealth } from '../../runner/workflows/observe/health.ts'
 import { rotate } from '../../runner/workflows/rotate/rotate.ts'
 import { journalOf, resultNotes } from '../../runner/workflows/lan-access.ts'
 import { systemClock } from '../../runner/clients/system-clock.ts'
@@ -506,6 +507,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
             lan: {
               open: (input) => openLan(config, keys, input, clockOfRunner),
               gather: gatherFacts,
+              health: readHealth,
               probe: probeHost,
               rotate,
               newestBackup: (repository, cluster) => fileBackups(keys, repository, cluster).list()[0]?.takenAt,

@@ -2,6 +2,7 @@ import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { conditionOf, text } from '../../../src/core/model/conditions.ts'
 import { parseQuantity } from '../../../src/core/spec/quantity.ts'
+import type { KubeApi } from '../../clients/kube-api.ts'
 
 export interface NodeSummary {
   readonly name: string
@@ -18,8 +19,17 @@ export interface NodeSummary {
 
 const PRESSURES = ['MemoryPressure', 'DiskPressure', 'PIDPressure']
 
+export async function readNodes(kube: KubeApi): Promise<readonly NodeSummary[]> {
+  const [nodes, metrics] = await Promise.all([
+    kube.list('v1', 'Node'),
+    // The metrics API is optional, and fails while metrics-server is starting.
+    kube.list('metrics.k8s.io/v1beta1', 'NodeMetrics').catch(() => []),
+  ])
+  return summarizeNodes(nodes, metrics)
+}
+
 /** @param metrics - `NodeMetrics` objects. */
-export function summarizeNodes(nodes: readonly KubeObject[], metrics: readonly KubeObject[]): readonly NodeSummary[] {
+function summarizeNodes(nodes: readonly KubeObject[], metrics: readonly KubeObject[]): readonly NodeSummary[] {
   const usage = new Map(metrics.map((one) => [one.metadata.name, one['usage']]))
   return nodes.map((node) => {
     const { name, labels = {} } = node.metadata

@@ -6,7 +6,7 @@ import { redact } from '../../../src/secrets/redact.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { engineStatus } from '../../cluster/gitops/engine-status.ts'
 import { type ComponentHealth, componentHealth } from './components.ts'
-import { type NodeSummary, summarizeNodes } from './nodes.ts'
+import { type NodeSummary, readNodes } from './nodes.ts'
 import { listPods, type PodSummary } from './pods.ts'
 
 const MAX_EVENTS = 200
@@ -34,17 +34,15 @@ export interface ClusterSnapshot {
 /** @param namespace - Limits the pods and events. */
 export async function readSnapshot(lan: Lan, namespace?: string): Promise<ClusterSnapshot> {
   const kube = await lan.kube()
-  const [nodes, metrics, components, pods, events, engine] = await Promise.all([
-    kube.list('v1', 'Node'),
-    // The metrics API is optional, and fails while metrics-server is starting.
-    kube.list('metrics.k8s.io/v1beta1', 'NodeMetrics').catch(() => []),
+  const [nodes, components, pods, events, engine] = await Promise.all([
+    readNodes(kube),
     componentHealth(lan, kube),
     listPods(kube, namespace),
     kube.list('v1', 'Event', namespace === undefined ? {} : { namespace }),
     engineStatus(lan, kube),
   ])
   return {
-    nodes: summarizeNodes(nodes, metrics),
+    nodes,
     components,
     pods,
     events: events

@@ -1,5 +1,6 @@
 import { digest } from '../../core/canonical.ts'
 import type { Facts } from '../../core/model/facts.ts'
+import { HEALTH_LIMITS } from '../../core/model/health.ts'
 import { CLOCK_SKEW_MS } from '../../core/model/wire.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import { redact } from '../../secrets/redact.ts'
@@ -39,12 +40,12 @@ async function isRefreshPending(app: App, repo: RepoRef, cluster: string): Promi
 
 /**
  * Stores the newest facts of a cluster.
- * @returns True if anything but their timestamp and the free capacity changed.
+ * @returns True if anything but their timestamp, the free capacity and the health changed.
  */
 export async function storeFacts(app: App, repo: RepoRef, runner: string, facts: Facts): Promise<boolean> {
   const receivedAt = await app.store.now()
   const hash = digest(facts)
-  const redacted = withRedactedStatus(facts)
+  const redacted = withRedactedHealth(withRedactedStatus(facts))
   if (facts.detached !== undefined) await releaseKeys(app, repo, facts.cluster)
   const differs = (known: FactsDocument | undefined): boolean =>
     !known || known.runner !== runner || contentDigest(known.facts) !== contentDigest(redacted)
@@ -74,15 +75,25 @@ async function isDetachedByAnother(app: App, known: FactsDocument | undefined, r
   return other !== undefined && other.revoked === undefined
 }
 
-/** The schema allow-lists the facts. Their only free text is the GitOps engine's status message. */
+/** The schema allow-lists the facts. Their only free text is in the GitOps engine's messages. */
 function withRedactedStatus(facts: Facts): Facts {
   const { gitops } = facts
   if (gitops?.status?.message === undefined) return facts
   return { ...facts, gitops: { ...gitops, status: { ...gitops.status, message: redact(gitops.status.message) } } }
 }
 
+function withRedactedHealth(facts: Facts): Facts {
+  const { health } = facts
+  if (health === undefined) return facts
+  const components = health.components.map((one) => ({
+    ...one,
+    message: redact(one.message).slice(0, HEALTH_LIMITS.text),
+  }))
+  return { ...facts, health: { ...health, components } }
+}
+
 function contentDigest(facts: Facts): string {
-  return digest({ ...facts, takenAt: '', capacity: {} })
+  return digest({ ...facts, takenAt: '', capacity: {}, health: {} })
 }
 
 async function planWithNewFacts(app: App, repo: RepoRef, cluster: string): Promise<void> {

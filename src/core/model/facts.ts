@@ -1,5 +1,6 @@
 import type { Addon } from '../catalog/catalog.ts'
 import type { EngineName, Role, OsUpdatePolicy } from '../spec/cluster-spec.ts'
+import type { ClusterHealth } from './health.ts'
 import { type Membership, isInThisCluster } from './membership.ts'
 import type { Retention } from '../volumes/retention.ts'
 
@@ -8,8 +9,8 @@ export type Instant = string
 
 /**
  * The observed state of one cluster, as last reported by a runner. It holds only allow-listed fields: no counters,
- * usage (except `capacity`) or secrets. An absent field was either not inspected or not found. `machines` has every machine of the spec
- * that was inspected.
+ * usage (except in `capacity` and `health`) or secrets. An absent field was either not inspected or not found.
+ * `machines` has every machine of the spec that was inspected.
  */
 export interface Facts {
   readonly cluster: string
@@ -32,6 +33,8 @@ export interface Facts {
    * difference in them does not make the facts count as changed.
    */
   readonly capacity?: Readonly<Record<string, NodeCapacity>>
+  /** Only for the dashboard. No plan reads it, and a difference in it does not make the facts count as changed. */
+  readonly health?: ClusterHealth
   /** Why a provider could not be read, by connection. */
   readonly providerErrors?: Readonly<Record<string, string>>
   /** VMs that have this cluster's owner mark but are not in the spec. */

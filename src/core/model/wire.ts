@@ -3,6 +3,7 @@ import { CREDENTIAL_ACTIONS } from '../rotation/credential.ts'
 import { IDENTITY_ACTIONS } from '../rotation/age-key.ts'
 import { RUNNER_ACTIONS } from '../rotation/deploy-key.ts'
 import { ReportedConfig } from '../policy/runner-policy.ts'
+import { ClusterHealth } from './health.ts'
 import { IMPACTS } from './step.ts'
 
 /**
@@ -353,6 +354,7 @@ export const FactsJson = z.strictObject({
       }),
     )
     .optional(),
+  health: ClusterHealth.optional(),
   capacity: z
     .record(
       z.string().max(300),

@@ -16,6 +16,7 @@ import {
   nodesOf,
   readyNodes,
 } from './cluster-status.ts'
+import { componentStatus, nodeUsage, podsSection, syncSection } from './health-sections.ts'
 import { type Markup, page } from './layout.ts'
 import { activeRefresh, IDLE_REFRESH_SECONDS, runNotice } from './run-status.ts'
 import { runsTable } from './runs-page.ts'
@@ -65,6 +66,7 @@ export function clusterPage(viewer: Viewer, view: ClusterView, history: Page<Run
         ['Inspected', facts ? html`${relativeTime(facts.receivedAt, now)} by ${facts.runner}` : 'never'],
       ])}
       ${section('Nodes', nodes(view))} ${hasComponents && section('Components', components(view))}
+      ${syncSection(facts?.facts.health)} ${podsSection(facts?.facts.health)}
       ${volumesSection(cluster, facts?.facts.kubernetes?.volumes, now)}
       ${section('History', html`${runsTable(history.items, now)}${pager(`${clusterPath(repository, cluster)}/runs`, undefined, history.next)}`)}
       ${section(
@@ -116,7 +118,7 @@ function nodes(view: ClusterView): Markup {
     const pending = pendingLoss(view, name)
     return [
       name,
-      html`${mark(status)}${node?.unschedulable && html`<small>cordoned</small>`}${pending && html`<small>${mark(pending)}</small>`}`,
+      html`${mark(status)}${node?.unschedulable && html`<small>cordoned</small>`}${pending && html`<small>${mark(pending)}</small>`}${nodeUsage(facts?.health, name)}`,
       role,
       node?.kubeletVersion,
       node?.address,
@@ -144,18 +146,20 @@ function pendingLoss({ job: document }: ClusterView, machine: string): Status | 
   return impact === 'data-loss' ? ['bad', 'loses data'] : undefined
 }
 
-/** The engine reports one status for the whole bundle, so its components share it. */
+/** Until the runner reports the health of each component, the engine's components share the status of the bundle. */
 function components({ spec, facts }: ClusterView): Markup {
-  const { kubernetes, gitops } = facts?.facts ?? {}
+  const { kubernetes, gitops, health } = facts?.facts ?? {}
   const rows = (spec?.components ?? []).map(({ name, namespace, owner, version }) => {
+    const own = componentStatus(health, name)
     if (owner === 'engine') {
       const [tone, state] = ENGINE_STATES[gitops?.status?.state ?? 'unknown']
-      return [name, mark([tone, `bundle ${state}`]), version, namespace, gitops && ENGINE_TITLES[gitops.engine]]
+      return [name, own ?? mark([tone, `bundle ${state}`]), version, namespace, gitops && ENGINE_TITLES[gitops.engine]]
     }
     const installed =
       Object.hasOwn(kubernetes?.components ?? {}, name) ||
       (gitops?.engine === name && gitops.installedDigest !== undefined)
-    return [name, mark(installed ? ['good', 'installed'] : ['quiet', 'not observed']), version, namespace, 'Runner']
+    const status = installed ? (own ?? mark(['good', 'installed'])) : mark(['quiet', 'not observed'])
+    return [name, status, version, namespace, 'Runner']
   })
   return table(['Component', 'Status', 'Version in spec', 'Namespace', 'Applied by'], rows)
 }

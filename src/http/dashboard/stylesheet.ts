@@ -85,7 +85,7 @@ thead th { white-space: nowrap }
 tbody :is(th, td) { border-top: 1px solid var(--line) }
 tbody th { font-weight: 600 }
 tbody th { max-width: 22rem }
-tbody th a { overflow-wrap: anywhere }
+tbody th a, .long { overflow-wrap: anywhere }
 tbody th code { font-weight: 400; overflow-wrap: break-word }
 td > div { max-width: 34rem }
 .blank { color: var(--quiet) }

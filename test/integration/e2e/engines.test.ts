@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { type FactsDocument, keys } from '../../../src/app/state/documents.ts'
 import { FILE, REPOSITORY, e2eEnvironment } from '../../e2e/environment.ts'
 
 /** The starter spec with Cilium and the other features under test. */
@@ -71,6 +72,13 @@ describe.each(SITES)('a cluster with %s on %s', (engine, forge) => {
     expect((await site.forge.deployKeys(REPOSITORY)).map(({ readOnly }) => readOnly)).not.toContain(false)
     expect(site.effects()).toEqual({ inits: 1, joins: 2, vmsMade: 3 })
     expect(await site.stepsLeft(spec)).toEqual([])
+
+    await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway plan')
+    const health = await site.until('the health of the cluster', async () => {
+      const known = await site.serving.app.store.get<FactsDocument>(keys.facts({ forge, id: site.repo.id }, 'home'))
+      return known?.value.facts.health
+    })
+    expect(health.components).toContainEqual(expect.objectContaining({ name: 'kubernetes', namespace: 'kube-system' }))
   })
 })
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
+import { type ClusterDocument, type FactsDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
+import { storeFacts } from '../../../src/app/runner-api/upload-facts.ts'
 import { indexRun } from '../../../src/app/jobs/run-index.ts'
 import { buildHandler } from '../../../src/http/handler.ts'
 import type { RepoRef } from '../../../src/ports/forge.ts'
@@ -288,4 +289,32 @@ test('shows the nodes of an imported cluster, and does not ask for backups', asy
   expect(html).toContain('talos')
   expect(html).toContain('This cluster is imported')
   expect(html).not.toMatch(/spec\.backup|>VM</)
+})
+
+test('shows usage, unhealthy pods and the health of each unit, which change no plan', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  await merged(h)
+  const facts = await finishRun(h, runner)
+  const health = {
+    usage: [{ node: 'w-1', cpu: 12, memory: 87 }],
+    unhealthyPods: [{ namespace: 'shop', name: 'web-0', status: 'CrashLoopBackOff', restarts: 7 }],
+    unhealthyPodCount: 3,
+    components: [
+      { name: 'apps', namespace: 'default', state: 'failed' as const, message: '<i>no such file</i>' },
+      { name: 'helmrelease/db', namespace: 'shop', state: 'degraded' as const, message: 'suspended' },
+    ],
+  }
+  const stored = (await h.store.get<FactsDocument>(keys.facts(h.forge.repo, 'home')))!.value
+  expect(await storeFacts(h.app, h.forge.repo, stored.runner, { ...stored.facts, health })).toBe(false)
+  await runner.facts({ ...facts, takenAt: await h.app.store.now(), health })
+  const ada = visitor(h)
+  await ada.signIn()
+  const html = await ada.text(`/clusters/github/${h.forge.repo.id}/home`)
+  const row = (name: string) => html.split('<tr>').find((one) => one.includes(`>${name}<`))
+  expect(row('w-1')).toContain('CPU 12%, memory 87%')
+  expect(row('apps')).toMatch(/failed.*&lt;i&gt;no such file/s)
+  expect(row('helmrelease/db')).toContain('suspended')
+  expect(row('shop/web-0')).toContain('CrashLoopBackOff')
+  expect(html).toContain('And 2 more')
 })

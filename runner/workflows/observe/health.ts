@@ -1,0 +1,33 @@
+import { type ClusterHealth, HEALTH_LIMITS } from '../../../src/core/model/health.ts'
+import type { Lan } from '../../lan/lan.ts'
+import { componentHealth } from './components.ts'
+import { readNodes } from './nodes.ts'
+import { listPods } from './pods.ts'
+
+const clip = (text: string): string => text.slice(0, HEALTH_LIMITS.text)
+
+/** The part of `status --watch` that the app may store. Pods' messages stay out, because they can quote a log. */
+export async function readHealth(lan: Lan): Promise<ClusterHealth> {
+  const kube = await lan.kube()
+  const [nodes, pods, components] = await Promise.all([readNodes(kube), listPods(kube), componentHealth(lan, kube)])
+  const unhealthy = pods.filter(({ healthy }) => !healthy)
+  return {
+    usage: nodes
+      .flatMap(({ name, cpu, memory }) =>
+        cpu === undefined || memory === undefined ? [] : [{ node: name, cpu, memory }],
+      )
+      .slice(0, HEALTH_LIMITS.nodes),
+    unhealthyPods: unhealthy.slice(0, HEALTH_LIMITS.pods).map(({ namespace, name, status, restarts, node }) => ({
+      namespace,
+      name,
+      status: clip(status),
+      restarts,
+      ...(node === undefined ? {} : { node }),
+    })),
+    unhealthyPodCount: unhealthy.length,
+    components: components
+      .toSorted((a, b) => Number(a.state === 'healthy') - Number(b.state === 'healthy'))
+      .slice(0, HEALTH_LIMITS.components)
+      .map(({ name, namespace, state, message }) => ({ name: clip(name), namespace, state, message: clip(message) })),
+  }
+}
