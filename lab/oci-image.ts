@@ -28,6 +28,8 @@ export type ImageFile =
 export interface ImageLayer {
   readonly tree?: string
   readonly files: Readonly<Record<string, ImageFile>>
+  /** Directories that every user may write to, like `/tmp`. Only root may write to the rest. */
+  readonly writable?: readonly string[]
 }
 
 export interface ImageRecipe {
@@ -36,6 +38,9 @@ export interface ImageRecipe {
   readonly layers: readonly ImageLayer[]
   /** Needed if pods specify only `args`. */
   readonly entrypoint?: readonly string[]
+  readonly cmd?: readonly string[]
+  /** A `PATH` here replaces the default one. */
+  readonly env?: Readonly<Record<string, string>>
   /** `<uid>:<gid>`; defaults to root. */
   readonly user?: string
 }
@@ -56,6 +61,7 @@ export interface OciImage {
 }
 
 export const MANIFEST_TYPE = 'application/vnd.oci.image.manifest.v1+json'
+const TAR_OPTIONS = ['--sort=name', '--mtime=@0', '--owner=0', '--group=0', '--numeric-owner', '--hard-dereference']
 const PATH = '/opt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
 /**
@@ -73,7 +79,8 @@ export async function packImage(folder: string, recipe: ImageRecipe): Promise<Oc
       architecture: process.arch === 'x64' ? 'amd64' : process.arch,
       os: 'linux',
       config: {
-        Env: [`PATH=${PATH}`, `GOGC=${GOGC}`],
+        Env: Object.entries({ PATH, GOGC, ...recipe.env }).map(([name, value]) => `${name}=${value}`),
+        ...(recipe.cmd === undefined ? {} : { Cmd: recipe.cmd }),
         ...(recipe.entrypoint === undefined ? {} : { Entrypoint: recipe.entrypoint }),
         ...(recipe.user === undefined ? {} : { User: recipe.user }),
       },
@@ -98,28 +105,20 @@ export async function packImage(folder: string, recipe: ImageRecipe): Promise<Oc
   }
 }
 
-async function packLayer(folder: string, { tree, files }: ImageLayer): Promise<Blob> {
+async function packLayer(folder: string, { tree, files, writable = [] }: ImageLayer): Promise<Blob> {
   const root = mkdtempSync(join(folder, 'layer-'))
   const archive = `${root}.tar`
   try {
     if (tree !== undefined) await runCommand('cp', '--archive', '--link', `${tree}/.`, root)
     for (const [path, file] of Object.entries(files)) put(join(root, path), file)
     chmodSync(root, 0o755)
-    await runCommand(
-      'tar',
-      '--sort=name',
-      '--mtime=@0',
-      '--owner=0',
-      '--group=0',
-      '--numeric-owner',
-      // Independent of the umask.
-      '--mode=u+rw,go=rX',
-      '--hard-dereference',
-      `--directory=${root}`,
-      `--file=${archive}`,
-      '--create',
-      '.',
-    )
+    for (const path of writable) mkdirSync(join(root, path), { recursive: true })
+    const tar = (...argv: readonly string[]): Promise<string> =>
+      runCommand('tar', ...TAR_OPTIONS, `--directory=${root}`, `--file=${archive}`, ...argv)
+    // The mode is independent of the umask.
+    await tar('--mode=u+rw,go=rX', '--create', '.')
+    if (writable.length > 0)
+      await tar('--mode=1777', '--no-recursion', '--append', ...writable.map((path) => `./${path}`))
     return await blob(folder, archive)
   } finally {
     rmSync(root, { recursive: true, force: true })

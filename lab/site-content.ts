@@ -5,6 +5,7 @@ import { newSigningKey, writeRepository } from './apt-repository.ts'
 import { DEBIAN_RELEASES, DEBIAN_VERSIONS } from './debian-release.ts'
 import { lock, lockIfFree } from './lock.ts'
 import { buildOnce } from './build-once.ts'
+import type { FolderOf } from './components/image-set.ts'
 import { packImage } from './oci-image.ts'
 import { openRegistry, pushImage } from './registry.ts'
 import { NODE_ARTIFACTS, release, type Release } from './artifacts/catalog.ts'
@@ -80,8 +81,6 @@ export async function siteContent(
     report(`site with Kubernetes ${versions.join(', ')}: packed in ${Math.round((performance.now() - start) / 1000)} s`)
   }
 }
-
-type FolderOf = (artifact: Artifact) => string
 
 async function removeUnused(sites: string): Promise<void> {
   for (const name of readdirSync(sites)) {

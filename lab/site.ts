@@ -1,4 +1,6 @@
 import { join } from 'node:path'
+import type { ImageSet } from './components/image-set.ts'
+import { withExtraImages } from './extra-images.ts'
 import type { LabNetwork } from './network.ts'
 import { openPackageServer } from './package-server.ts'
 import { openRegistry } from './registry.ts'
@@ -38,17 +40,20 @@ export interface SiteOptions {
   readonly extraFiles?: string
   /** Extra images for the registry. */
   readonly controllers?: readonly ControllerImage[]
+  /** The images of components, which are packed for this run only. */
+  readonly images?: readonly ImageSet[]
   readonly report?: (line: string) => void
 }
 
 /** Builds missing artifacts, which takes minutes on the first run, and serves them on the network. */
 export async function openSite(options: SiteOptions): Promise<Site> {
-  const { network, cacheDir } = options
+  const { network, cacheDir, images: sets = [], report = () => undefined } = options
   const parts = new AsyncDisposableStack()
   try {
-    const { files, images } = parts.use(
-      await siteContent(cacheDir, options.kubernetes, options.report ?? (() => undefined), options.controllers),
-    )
+    const content = parts.use(await siteContent(cacheDir, options.kubernetes, report, options.controllers))
+    const { files } = content
+    const { images } =
+      sets.length === 0 ? content : parts.use(await withExtraImages(cacheDir, content.images, sets, report))
     const folders = options.extraFiles === undefined ? [files] : [options.extraFiles, files]
     const server = parts.use(
       await openPackageServer(network.gateway, debianMirror(), join(cacheDir, 'packages'), ...folders),

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { parseAllDocuments } from 'yaml'
 import { blueprint } from '../src/blueprint/blueprint.ts'
@@ -9,6 +9,7 @@ import { parseClusterSpec } from '../src/blueprint/spec.ts'
 import type { ChartSource, Component } from '../src/core/model/component.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { builtSpec } from '../src/core/spec/built-spec.ts'
+import { findCharts, type LocalChart } from './local-charts.ts'
 
 // Renders real Helm charts with Slipway's values. CONTRIBUTING.md describes it.
 // Usage: node scripts/check-charts.ts DIRECTORY [CLUSTER_FILE...]
@@ -17,36 +18,6 @@ import { builtSpec } from '../src/core/spec/built-spec.ts'
 const MAX_OBJECT_BYTES = 1.5 * 1024 * 1024
 const MAX_OUTPUT_BYTES = 256 * 1024 * 1024
 const REPOSITORY = { sshUrl: 'ssh://git@git.example.org/me/home.git', branch: 'main', knownHosts: [] }
-
-interface LocalChart {
-  readonly path: string
-  readonly name: string
-  readonly version: string
-}
-
-/** Unpacked charts, source trees, and archives, which are unpacked into `scratch`. */
-function findCharts(directory: string, scratch: string): readonly LocalChart[] {
-  for (const archive of globSync('*.tgz', { cwd: directory })) {
-    const { status } = spawnSync('tar', ['-xzf', join(directory, archive), '-C', mkdtempSync(join(scratch, 'chart-'))])
-    if (status !== 0) throw new Error(`cannot unpack ${archive}`)
-  }
-  // A project's source tree, such as Calico's, has its charts in `charts/`. Those of a chart are its dependencies.
-  const inSourceTrees = globSync(join(directory, '*/charts/*/Chart.yaml')).filter(
-    (file) => !existsSync(join(file, '../../../Chart.yaml')),
-  )
-  return [
-    ...globSync(join(directory, '*/Chart.yaml')),
-    ...inSourceTrees,
-    ...globSync(join(scratch, '*/*/Chart.yaml')),
-  ].map((file) => {
-    // Not parsed as YAML: helm accepts files that the specification does not, such as ceph-csi's.
-    const text = readFileSync(file, 'utf8')
-    const field = (key: string) => new RegExp(`^${key}: *["']?([^\\s"']+)`, 'm').exec(text)?.[1] ?? ''
-    // A source tree's charts get their version at release time, so take it from a name such as `calico-v3.32.1`.
-    const version = /-(v[\d.]+)\/charts\/[^/]+$/.exec(dirname(file))?.[1] ?? field('version')
-    return { path: dirname(file), name: field('name'), version }
-  })
-}
 
 /** Fleet gzips each file of a large bundle and encodes it in base64. */
 function fleetBundleBytes({ path }: LocalChart): number {

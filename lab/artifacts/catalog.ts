@@ -1,3 +1,4 @@
+import { COMPONENT_ARTIFACTS, COMPONENT_DIFFERENCES } from '../components/catalog.ts'
 import { cniPlugins } from './cni-plugins.ts'
 import { containerd } from './containerd.ts'
 import { coredns } from './coredns.ts'
@@ -70,6 +71,7 @@ export const ALL_ARTIFACTS: readonly Artifact[] = [
   ...Object.values(release('1.35.4')),
   ...GITOPS_PROGRAMS.map(gitopsProgram),
   localPath,
+  ...COMPONENT_ARTIFACTS,
 ]
 
 /** How these builds differ from upstream's. Printed by `status` and by tests. */
@@ -78,4 +80,5 @@ export const UPSTREAM_DIFFERENCES = [
   'Flannel is built with older libraries for one unused cloud backend',
   'Argo CD is built with a gitops-engine that is a month newer, the only published version',
   "containerd.io contains Debian's runc 1.1.5; images use Debian's iptables, nft and busybox 1.35; all but controllers run as root",
+  ...COMPONENT_DIFFERENCES,
 ] as const

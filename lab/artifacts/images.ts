@@ -1,13 +1,11 @@
 import { basename, join } from 'node:path'
+import type { FolderOf } from '../components/image-set.ts'
 import type { ImageFile, ImageLayer, ImageRecipe } from '../oci-image.ts'
 import { runCommand } from '../command.ts'
 import type { Release } from './catalog.ts'
 import { debianPrograms } from './debian-programs.ts'
 import { flannel } from './flannel.ts'
 import { flannelCni } from './flannel-cni.ts'
-import type { Artifact } from './artifact.ts'
-
-type FolderOf = (artifact: Artifact) => string
 
 /** For tests, and for manifests that use the newer tag: a shell, `wget`, `nc` and a small web server. */
 const BUSYBOX_IMAGES = ['1.35.0', '1.37.0'].map((version) => `docker.io/library/busybox:${version}`)
@@ -86,19 +84,20 @@ export function controllerImage(reference: string, path: string, user: 'root' | 
   }
 }
 
-function programs(folder: string, ...paths: readonly string[]): ImageLayer {
+/** A layer with these binaries in one directory. */
+export function programs(folder: string, ...paths: readonly string[]): ImageLayer {
   return {
     files: {
       ...Object.fromEntries(paths.map((path) => [join(folder, basename(path)), { copy: path }])),
       // Even a single binary needs a writable directory and a name for its user.
       'etc/passwd': { text: PASSWD },
-      'tmp/.keep': { text: '' },
     },
+    writable: ['tmp'],
   }
 }
 
 /** Debian's iptables and nft with their libraries, and busybox for everything else. */
-async function toolsLayer(folderOf: FolderOf): Promise<ImageLayer> {
+export async function toolsLayer(folderOf: FolderOf): Promise<ImageLayer> {
   const tree = join(folderOf(debianPrograms), 'root')
   const applets = (await runCommand(join(tree, 'bin/busybox'), '--list')).trim().split('\n')
   const links = (paths: readonly string[], link: string): readonly (readonly [string, ImageFile])[] =>
@@ -118,6 +117,7 @@ async function toolsLayer(folderOf: FolderOf): Promise<ImageLayer> {
       ]),
       'etc/passwd': { text: PASSWD },
     },
+    writable: ['tmp'],
   }
 }
 

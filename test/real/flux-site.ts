@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import { gitopsProgram } from '../../lab/artifacts/gitops.ts'
 import { kubernetes, type KubernetesVersion } from '../../lab/artifacts/kubernetes.ts'
+import type { ImageSet } from '../../lab/components/image-set.ts'
 import { FLUX_CONTROLLERS, fluxManifests } from '../../lab/controllers/flux.ts'
 import type { LabNetwork } from '../../lab/network.ts'
 import type { ControllerImage } from '../../lab/site-content.ts'
@@ -18,6 +19,8 @@ export interface FluxSiteOptions {
   readonly kubernetes: readonly KubernetesVersion[]
   /** Additional controllers in the local registry. */
   readonly controllers?: readonly ControllerImage[]
+  /** The images of components in the local registry. */
+  readonly images?: readonly ImageSet[]
 }
 
 /**
@@ -38,6 +41,7 @@ export async function openFluxSite(network: LabNetwork, files: string, options: 
       kubernetes: options.kubernetes,
       extraFiles: files,
       controllers: [...flux, ...(options.controllers ?? [])],
+      images: options.images ?? [],
       report: (line) => console.log(line),
     }),
   )
