@@ -1,9 +1,11 @@
 import type { Artifact } from '../artifacts/artifact.ts'
+import { metricsServer } from './metrics-server.ts'
 import { postgresql } from './postgresql.ts'
 import { valkey } from './valkey.ts'
 
 /** The artifacts of the components. Only the tests that need them build them. */
 export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
+  ...metricsServer.artifacts,
   ...postgresql.artifacts,
   ...valkey.artifacts,
   //

@@ -82,6 +82,8 @@ export interface RealEnvironment extends AsyncDisposable {
   readonly exchanges: readonly Exchange[]
   readonly folder: string
   readonly app: Child
+  /** Opens the dashboard and signs in. */
+  readonly dashboardUrl: string
   /** The most recently started runner. */
   readonly runner: Child
   startRunner(): Promise<Child>
@@ -150,7 +152,8 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
       return child
     }
     const environment = await appEnvironment(forge, folder)
-    const app = await start('app', ['serve'], environment, /listening/)
+    const dashboardToken = crypto.randomUUID()
+    const app = await start('app', ['serve'], { ...environment, SLIPWAY_DASHBOARD_TOKEN: dashboardToken }, /listening/)
     const appUrl = `http://127.0.0.1:${/listening.*port\W+(\d+)/.exec(readFileSync(join(folder, 'app.log'), 'utf8'))?.[1]}`
     await forge.setWebhook(`${appUrl}/webhooks/github`, environment.SLIPWAY_GITHUB_WEBHOOK_SECRET)
     const slipway = async (...args: readonly string[]): Promise<string> =>
@@ -250,6 +253,7 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
       exchanges,
       folder,
       app,
+      dashboardUrl: `${appUrl}/sign-in#token=${dashboardToken}`,
       get runner() {
         return runner
       },
