@@ -1,11 +1,19 @@
 import type { Artifact } from '../artifacts/artifact.ts'
 import { metricsServer } from './metrics-server.ts'
+import { certManager } from './cert-manager.ts'
+import { metallb } from './metallb.ts'
+import { pebble } from './pebble.ts'
 import { postgresql } from './postgresql.ts'
+import { traefik } from './traefik.ts'
 import { valkey } from './valkey.ts'
 
 /** The artifacts of the components. Only the tests that need them build them. */
 export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
   ...metricsServer.artifacts,
+  ...certManager.artifacts,
+  ...metallb.artifacts,
+  pebble,
+  ...traefik.artifacts,
   ...postgresql.artifacts,
   ...valkey.artifacts,
   //
@@ -13,6 +21,9 @@ export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
 
 /** How the components' builds and images differ from upstream's. */
 export const COMPONENT_DIFFERENCES: readonly string[] = [
+  'cert-manager has a main package of ours, without leader election, metrics, or the Vault and Venafi issuers.',
+  'MetalLB is 0.16.2 under the tag v0.16.1, without FRR.',
+  'Traefik is 3.7.1 from conda-forge under the tag v3.7.11.',
   'The PostgreSQL image has 18.4 from conda-forge on Debian 12, without Barman or additional extensions.',
   'Valkey is 8.1.1 from Debian 13 under the tag 8.1.4-alpine, with glibc instead of musl.',
   //
