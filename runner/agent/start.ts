@@ -1,3 +1,4 @@
+import manifest from '../../package.json' with { type: 'json' }
 import { Problem } from '../../src/core/model/problem.ts'
 import type { Log } from '../../src/ports/log.ts'
 import { actions } from '../workflows/actions.ts'
@@ -14,9 +15,6 @@ import { journalOf, lanAccess } from '../workflows/lan-access.ts'
 import { startVolumeTimer } from './volume-timer.ts'
 import { newlyDetached } from './detached-clusters.ts'
 import { type ConfigSource, type ReadConfig, watchConfig } from './config-watcher.ts'
-
-/** The version reported to the app. */
-export const RUNNER_VERSION = '0.1.0'
 
 /**
  * Runs the enrolled runner of a `runner.yaml` until `signal` is aborted.
@@ -78,7 +76,7 @@ export async function runAgent(
       lan: lanAccess(config, keys),
       clock: systemClock,
       log,
-      version: RUNNER_VERSION,
+      version: manifest.version,
       outdatedFacts: () => [...volumes.takeOutdated(), ...takeDetached()],
       async reload() {
         const state = await reload()

@@ -90,6 +90,20 @@ describe('the installed tarball', () => {
     expect(readdirSync(join(prefix, 'bin'))).toEqual(['slipway'])
   })
 
+  test('has no install script for npm to warn about, and packing leaves the checkout unchanged', async () => {
+    const { scripts } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8')) as typeof manifest
+    expect(Object.keys(scripts).filter((name) => /^((pre|post)?install|prepare)$/.test(name))).toEqual([])
+    expect(await run(checkout, 'git', ['diff'])).toBe('')
+  })
+
+  test('passes a dry run of npm publish', async () => {
+    // A dry run does not check this field.
+    expect(manifest).not.toHaveProperty('private')
+    const tarball = `./slipway-cli-${manifest.version}.tgz`
+    const output = await run(checkout, 'npm', ['publish', '--dry-run', '--offline', '--loglevel=notice', tarball])
+    expect(output).toContain(`+ ${manifest.name}@${manifest.version}`)
+  })
+
   test('has no chunk that fails to load', async () => {
     const script = `for (const name of fs.globSync('*.js')) await import('./' + name); console.log('loaded')`
     const output = await run(join(installed, 'dist'), process.execPath, ['--input-type=module', '-e', script])

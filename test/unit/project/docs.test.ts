@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { generatedPages } from '../../../docs/pages.ts'
 import { runnerExample } from '../../../docs/runner-page.ts'
+import manifest from '../../../package.json' with { type: 'json' }
 import { RunnerConfigDocument } from '../../../runner/config.ts'
 import { readCommands } from '../../../src/core/policy/comment-command.ts'
 import { kubeVipPod } from '../../../templates/machines/common/kube-vip.ts'
@@ -41,6 +42,12 @@ describe('written pages', () => {
     const pod = JSON.stringify(kubeVipPod({ host: '10.4.0.10', port: 6443, keptBy: 'kube-vip', certSANs: [] }))
     const [, image = 'none'] = /"image":"([^"]+)"/.exec(pod) ?? []
     expect(page('docs/how-to/air-gapped.md')).toContain(`\`${image}\``)
+  })
+
+  test('the tarball and the image are named with the version of the package', () => {
+    const text = globSync(['README.md', 'docs/**/*.md', 'deploy/**/*.yaml']).map(page).join('\n')
+    const versions = text.match(/(?<=slipway-cli-|slipway:|newTag: )\d+\.\d+\.\d+/g) ?? []
+    expect(unique(versions)).toEqual([manifest.version])
   })
 
   test('examples of runner.yaml are valid', () => {
