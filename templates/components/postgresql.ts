@@ -88,6 +88,8 @@ function renderDatabase(spec: ClusterSpec, settings: Settings): Component {
                 { name: 'username', from: 'fixed', value: APP },
                 { name: 'password', text: `password of the role ${APP}`, from: 'generated' },
               ],
+              // Without it, the role keeps its old password until something else changes the Cluster.
+              labels: { 'cnpg.io/reload': 'true' },
             },
           ],
   })

@@ -32,7 +32,8 @@ type Waiting = string | undefined
 export const ACTIVATORS: Readonly<Record<RotatedComponent, (activation: Activation) => Promise<Waiting>>> = {
   valkey: (activation) => restart(activation, 'valkey'),
 
-  // CloudNativePG alters the role when it reconciles the Cluster, but does not watch a Secret that it did not create.
+  // CloudNativePG alters the role when it reconciles the Cluster, but watches the Secret only if that has the label
+  // `cnpg.io/reload`. One from an earlier release, or written by hand, does not.
   async postgresql(activation) {
     const { id, kube, lan, namespace } = activation
     const database = databaseOf(lan.spec, 'postgresql')

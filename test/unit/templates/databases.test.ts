@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { type Document, parseDocument } from 'yaml'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { credentialsOf } from '../../../src/blueprint/credentials.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import { example, parse } from '../core/spec/home.ts'
@@ -119,6 +120,11 @@ test('routes use the wildcard certificate if it covers them', () => {
   expect(JSON.stringify(built({ 'authentik.host': 'auth.example.org' }).source('authentik-route'))).toContain(
     'authentik-tls',
   )
+})
+
+test("CloudNativePG watches the Secret with PostgreSQL's password", () => {
+  const { spec } = parsed({ 'postgresql.secret': 'login' })
+  expect(credentialsOf(spec!, 'postgresql')).toMatchObject([{ secret: 'login', labels: { 'cnpg.io/reload': 'true' } }])
 })
 
 test('Valkey runs the version of the spec', () => {
