@@ -159,6 +159,7 @@ function parseHostFacts(stdout: string, mark: string | undefined): Omit<HostFact
   const text = (name: string): string => (reported.get(name) ?? '').slice(0, 40)
   const prepared = reported.get('prepared') ?? ''
   const owner = reported.get('mark') ?? ''
+  const cloudInitName = (reported.get('cloud-init-name') ?? '').slice(0, 63)
   const kubeVip = /^[0-9a-f]{64}/.exec(reported.get('vip') ?? '')?.[0]
   return {
     ...(text('os') === '' ? {} : { os: { id: text('os'), version: text('version'), arch: text('arch').slice(0, 20) } }),
@@ -177,6 +178,7 @@ function parseHostFacts(stdout: string, mark: string | undefined): Omit<HostFact
     ...(/^(true|false)$/.test(text('encrypted')) ? { secretsEncryption: text('encrypted') === 'true' } : {}),
     ...(owner === mark && reported.get('shared-token') === 'yes' ? { sharedK3sToken: true } : {}),
     ...(owner === mark && reported.get('swap') === 'yes' ? { swap: true } : {}),
+    ...(owner === mark && cloudInitName !== '' ? { cloudInitName } : {}),
     ...(owner === mark && reported.get('joining') === 'yes' ? { joining: true } : {}),
     ...(text('upgrading') === '' ? {} : { upgrading: text('upgrading') }),
   }

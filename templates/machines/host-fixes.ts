@@ -18,6 +18,7 @@ const HOST_FIXES = [
   { id: 'k3s-nvidia-handler', description: 'add the runtime handler for pods with `runtimeClassName: nvidia`' },
   { id: 'pod-search-domain', description: "keep the Proxmox node's search domain away from pods" },
   { id: 'swap-service', description: 'turn off swap that a service enables at boot' },
+  { id: 'keep-host-name', description: 'stop cloud-init from resetting the host name at boot' },
   { id: 'k3s-flannel-interface', description: "run Flannel on the interface that has the node's address" },
 ] as const
 

@@ -56,15 +56,18 @@ describe.skipIf(missing !== undefined)(`ordinary hosts${missing === undefined ? 
     expect(await worker('ip -d link show flannel.1')).toContain(`local ${hosts.host('w-1').address} dev `)
   })
 
-  test('the node survives a reboot in which a service enables swap', async () => {
+  test('the node survives a reboot in which a service enables swap and cloud-init has another host name', async () => {
     await hosts.host('w-1').shutDown()
     hosts.host('w-1').powerOn()
     await hosts.host('w-1').waitForSsh()
+    await worker('cloud-init status --wait > /dev/null || true')
+    expect((await worker('hostname')).trim()).toBe('w-1')
     // Only a running kubelet starts the pod again. The API still reports it as ready from before the reboot.
     await untilWorker('the web server', 'pgrep -x httpd')
     expect(await worker('systemctl is-active dphys-swapfile; cat /proc/swaps')).toMatch(/^active\nFilename.*\n?$/)
     expect(await pods()).toEqual(allTraffic(...NAMES))
     expect(await site.stepsLeft(spec)).toEqual([])
+    expect((await site.facts(spec)).machines['w-1']?.host).toMatchObject({ swap: true, cloudInitName: 'w-1-fresh' })
   })
 
   test("without Slipway's drop-in, the same swap stops the kubelet", async () => {

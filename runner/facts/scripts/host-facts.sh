@@ -38,6 +38,11 @@ for unit in dphys-swapfile zramswap zram-config; do
   if [ -e "/etc/systemd/system/multi-user.target.wants/$unit.service" ]; then swap=$unit; fi
 done
 if [ -n "$swap" ]; then echo swap=yes; fi
+if [ -r /var/lib/cloud/data/set-hostname ]; then
+  while IFS='"' read -r _ key _ value _; do
+    if [ "$key" = hostname ]; then echo "cloud-init-name=$value"; fi
+  done < /var/lib/cloud/data/set-hostname
+fi
 source ./feature-gates.sh
 source ./oidc.sh
 source ../../host/scripts/containerd/directories.sh

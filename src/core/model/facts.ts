@@ -204,6 +204,8 @@ export interface HostFacts {
   }
   /** A node has swap on, or a service that turns it on at boot. */
   readonly swap?: true
+  /** The host name that cloud-init last gave a node. */
+  readonly cloudInitName?: string
   /** The datastore of a K3s server. */
   readonly datastore?: 'etcd' | 'sqlite'
   /** Whether a K3s server encrypts Secrets at rest. */

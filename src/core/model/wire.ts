@@ -289,6 +289,7 @@ export const FactsJson = z.strictObject({
             })
             .optional(),
           swap: z.literal(true).optional(),
+          cloudInitName: z.string().max(63).optional(),
           hostKey: z.string().max(1000).optional(),
           login: z.strictObject({ address: z.string().max(63), port: z.int(), user: z.string().max(63) }).optional(),
           os: z

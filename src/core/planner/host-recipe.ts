@@ -8,7 +8,7 @@ import { hasJoined } from '../model/membership.ts'
 
 /** The recipe that a machine should have after this plan, and how it differs from the one that its host reports. */
 export interface RecipeChoice extends EarlierRecipe {
-  /** `additive`: the host lacks only a kernel module or a file that restarts nothing. */
+  /** `additive`: the host lacks only a kernel module or files that restart nothing. */
   readonly change: 'none' | 'additive' | 'full'
 }
 
@@ -36,11 +36,26 @@ export function chooseRecipe(context: PlanContext, view: MachineView): RecipeCho
   const deferrable = runsKubernetes(view) && !needsUpgrade(context, view)
   const earlier = deferrable ? context.blueprint.earlierRecipes(view.machine.name) : []
   const unchanged = earlier.find((one) => recipeDigest(one.recipe) === observed)
-  // With swap, the kubelet would not survive a reboot. The fix for that restarts nothing, so it does not wait.
-  if (unchanged !== undefined && view.host?.swap !== true) return { ...unchanged, change: 'none' }
+  if (unchanged !== undefined) {
+    // The fixes for this restart nothing, so they do not wait.
+    const fixed = failsAtReboot(view) && [current, ...earlier].find((one) => addsOnlyFiles(one.recipe, unchanged.recipe))
+    return fixed && fixed !== unchanged ? { ...fixed, change: 'additive' } : { ...unchanged, change: 'none' }
+  }
   const extended = [current, ...earlier].find((one) => isAdditive(one.recipe, observed))
-  if (extended !== undefined) return { ...extended, change: 'additive' }
-  return unchanged === undefined ? { ...current, change: 'full' } : { ...unchanged, change: 'none' }
+  return extended === undefined ? { ...current, change: 'full' } : { ...extended, change: 'additive' }
+}
+
+/** True if the kubelet may start with swap, or under another name, after the next boot. */
+function failsAtReboot({ machine, host }: MachineView): boolean {
+  const isRenamed = machine.kind !== 'vm' && (host?.cloudInitName ?? machine.name) !== machine.name
+  return host?.swap === true || isRenamed
+}
+
+/** True if the recipes are the same, apart from new files that restart nothing. */
+function addsOnlyFiles(recipe: HostRecipe, before: HostRecipe): boolean {
+  const known = new Set(before.files.map(({ path }) => path))
+  const files = recipe.files.filter(({ path, restarts }) => known.has(path) || restarts.length > 0)
+  return digest({ ...recipe, files }) === recipeDigest(before)
 }
 
 /** Digests that the runner must also accept on a node whose host could not be inspected for this plan. */

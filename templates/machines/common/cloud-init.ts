@@ -1,6 +1,7 @@
 import { providerOf } from '../../../src/core/providers/index.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostFile } from '../../../src/core/model/steps/host.ts'
+import type { HostFixes } from '../host-fixes.ts'
 
 /**
  * Stops cloud-init from reinitializing a prepared VM. Proxmox regenerates the cloud-init drive at each start, and its
@@ -16,6 +17,22 @@ export function cloudInitFiles(machine: Machine): readonly HostFile[] {
       path: '/etc/cloud/cloud.cfg.d/99-slipway.cfg',
       mode: '0644',
       content: 'manual_cache_clean: true\nssh_deletekeys: false\n',
+      restarts: [],
+    },
+  ]
+}
+
+/**
+ * An existing host may be a cloud image with another name in its seed. cloud-init can restore that name at the next boot,
+ * and the kubelet then looks for a Node that does not exist. A VM that Slipway creates has the right name in its seed.
+ */
+export function hostNameFiles(machine: Machine, fixes: HostFixes): readonly HostFile[] {
+  if (providerOf(machine).guest.cloudInit || machine.workstation === true || !fixes.has('keep-host-name')) return []
+  return [
+    {
+      path: '/etc/cloud/cloud.cfg.d/99-slipway-hostname.cfg',
+      mode: '0644',
+      content: 'preserve_hostname: true\n',
       restarts: [],
     },
   ]

@@ -12,7 +12,7 @@ import type { BuiltSpec, FeatureGates, K3s, Machine } from '../../../src/core/sp
 import type { HostDownload, HostFile, HostRecipe } from '../../../src/core/model/steps/host.ts'
 import type { K3sConfig } from '../../../src/core/model/steps/k3s.ts'
 import { joinedTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
-import { cloudInitFiles } from '../common/cloud-init.ts'
+import { cloudInitFiles, hostNameFiles } from '../common/cloud-init.ts'
 import { guestAgentPackages } from '../common/guest-agent.ts'
 import type { HostFixes } from '../host-fixes.ts'
 import { hostFirewall } from '../common/firewall.ts'
@@ -188,6 +188,7 @@ function files(spec: BuiltSpec, kubernetes: K3s, machine: Machine, fixes: HostFi
     ...(findsInterface ? [flannelInterfaceScript(machine, unit)] : []),
     ...podDnsFiles(podResolvConf(spec, machine, fixes), unit),
     ...cloudInitFiles(machine),
+    ...hostNameFiles(machine, fixes),
   ]
 }
 

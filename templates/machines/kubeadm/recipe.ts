@@ -1,7 +1,7 @@
 import { pauseImage } from '../../../src/core/catalog/catalog.ts'
 import type { BuiltSpec, Kubeadm, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostRecipe } from '../../../src/core/model/steps/host.ts'
-import { cloudInitFiles } from '../common/cloud-init.ts'
+import { cloudInitFiles, hostNameFiles } from '../common/cloud-init.ts'
 import { CONTAINERD_SOCKET, containerdFiles } from './containerd.ts'
 import { CRIO_SOCKET, crioFiles } from './crio.ts'
 import { hostFirewall } from '../common/firewall.ts'
@@ -42,6 +42,7 @@ export function hostRecipe(
       ...podDnsFiles(resolvConf, 'kubelet.service'),
       ...cloudInitFiles(machine),
       ...swapFiles(machine, fixes),
+      ...hostNameFiles(machine, fixes),
     ],
     services: [
       { unit: crio ? 'crio.service' : 'containerd.service', state: 'enabled' },

@@ -28,7 +28,7 @@ describe('swap that a service enables', () => {
 
   test('is fixed without a restart on an earlier node that has it, and on no other', () => {
     const facts = running(onHost)
-    const recipeDigest = digest(blueprint(onHost).earlierRecipes('cp-1')[0]!.recipe)
+    const recipeDigest = digest(blueprint(onHost).earlierRecipes('cp-1').at(-1)!.recipe)
     const steps = (more: object) => {
       const earlier = { ...facts.machines['cp-1']!.host!, recipeDigest, ...more }
       return planOf(onHost, { ...facts, machines: { 'cp-1': { host: earlier } } }).steps
@@ -36,6 +36,35 @@ describe('swap that a service enables', () => {
     expect(steps({})).toEqual([])
     const changes = steps({ swap: true }).filter(({ impact }) => impact !== 'nothing')
     expect(changes.map(({ id, impact }) => [id, impact])).toEqual([['prepare-host/cp-1', 'live']])
+  })
+})
+
+describe('a host name that cloud-init would reset', () => {
+  const FILE = '99-slipway-hostname.cfg'
+
+  test('is preserved on an existing host, but not on a workstation or a VM', () => {
+    for (const spec of [onHost, homeSpec({ machines, kubernetes: k3sOf('1.36.3') })])
+      expect(fileOf(spec, FILE)).toBe('preserve_hostname: true\n')
+    for (const spec of [homeSpec({ machines: [{ ...machines[0]!, workstation: true }] }), homeSpec()])
+      expect(fileOf(spec, FILE)).toBeUndefined()
+  })
+
+  test.each([
+    ['kubeadm', onHost],
+    ['K3s', homeSpec({ machines, kubernetes: k3sOf('1.36.3') })],
+  ])('is preserved without a restart on an earlier %s node that cloud-init named otherwise', (_, spec) => {
+    const facts = running(spec)
+    const released = blueprint(spec)
+      .earlierRecipes('cp-1')
+      .findLast(({ pendingFixes }) => /^(turn off swap|stop cloud-init)/.test(pendingFixes[0]!))!
+    const steps = (cloudInitName: string) => {
+      const earlier = { ...facts.machines['cp-1']!.host!, recipeDigest: digest(released.recipe), cloudInitName }
+      return planOf(spec, { ...facts, machines: { 'cp-1': { host: earlier } } }).steps
+    }
+    expect(steps('cp-1')).toEqual([])
+    const changes = steps('debian').filter(({ impact }) => impact !== 'nothing')
+    expect(changes.map(({ id, impact }) => [id, impact])).toEqual([['prepare-host/cp-1', 'live']])
+    expect(JSON.stringify(changes)).toContain(FILE)
   })
 })
 
