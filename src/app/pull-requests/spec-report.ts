@@ -1,3 +1,4 @@
+import { NAMESPACES } from '../../../templates/components/namespaces.ts'
 import type { ClusterPlanReport } from '../../core/report/plan.ts'
 import { componentChanges, specChanges } from '../../core/report/spec-changes.ts'
 import { yamlDocument } from '../../core/manifest.ts'
@@ -22,8 +23,10 @@ export function specReport(
   const warnings = plaintextValues.length > 0 ? { plaintextValues } : {}
   // The spec of a detached cluster is never applied, so its changes would be false promises.
   if (facts?.facts.detached !== undefined) return warnings
+  // The namespaces follow from the other components, and the spec has no component of that name.
+  const changes = before && components && componentChanges(before, components).filter(({ name }) => name !== NAMESPACES)
   return {
-    ...(before && components && { components: componentChanges(before, components) }),
+    ...(changes && { components: changes }),
     ...(!isNew && { existing: specChanges(previous?.spec, spec) }),
     ...warnings,
   }

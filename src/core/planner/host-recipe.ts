@@ -38,7 +38,8 @@ export function chooseRecipe(context: PlanContext, view: MachineView): RecipeCho
   const unchanged = earlier.find((one) => recipeDigest(one.recipe) === observed)
   if (unchanged !== undefined) {
     // The fixes for this restart nothing, so they do not wait.
-    const fixed = failsAtReboot(view) && [current, ...earlier].find((one) => addsOnlyFiles(one.recipe, unchanged.recipe))
+    const fixed =
+      failsAtReboot(view) && [current, ...earlier].find((one) => addsOnlyFiles(one.recipe, unchanged.recipe))
     return fixed && fixed !== unchanged ? { ...fixed, change: 'additive' } : { ...unchanged, change: 'none' }
   }
   const extended = [current, ...earlier].find((one) => isAdditive(one.recipe, observed))

@@ -177,7 +177,7 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     ...destroys(plan),
     rootSection(input.rootChanges ?? []),
     ...(input.denied ?? []).map(denialSection),
-    openingParagraph(plan, input.durations ?? {}),
+    openingParagraph(plan, input),
     ...(plan.steps.length === 0 ? [] : [table(plan, depth)]),
     ...(depth === 'everything' || depth === 'without contents' ? [steps(plan)] : []),
     ...fileChanges,
@@ -244,8 +244,10 @@ function groupByChange(machines: readonly MachineImpact[]): readonly (readonly [
   return [...groups.values()]
 }
 
-function openingParagraph(plan: PlanView, durations: StepDurations): string {
+function openingParagraph(plan: PlanView, { durations = {}, components = [] }: ClusterPlanReport): string {
   if (plan.detached === true) return 'Slipway does not apply this spec.'
+  // The cluster does not match the spec until the engine has changed these.
+  if (plan.steps.length === 0 && components.length > 0) return ''
   if (plan.steps.length === 0)
     return `${plan.notes === undefined ? 'The cluster' : 'Everything that could be inspected'} matches the spec.`
   const { seconds } = estimate(plan, durations)

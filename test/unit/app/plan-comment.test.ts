@@ -44,6 +44,12 @@ test("the engine's components are in the headline and in the visible part", asyn
   expect(titleOf(await comment(homeSpec()))).toContain('removes wiki')
 })
 
+test('a new component is named without its namespace, and the cluster is not said to match', async () => {
+  const added = await (await running()).comment(`${homeSpec()}  components: { local-path: { default: true } }\n`)
+  expect(titleOf(added)).toBe('adds local-path, no machine changes')
+  expect(added).not.toContain('matches the spec')
+})
+
 test.each([
   ['{ auth: { apiToken: s3cr3t-4f9a1c77 } }', '`charts.wiki.values.auth.apiToken`'],
   ["{ dsn: 'postgres://wiki:s3cr3t-4f9a1c77@db/wiki' }", '`charts.wiki.values`'],
