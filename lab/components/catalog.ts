@@ -6,6 +6,8 @@ import { pebble } from './pebble.ts'
 import { postgresql } from './postgresql.ts'
 import { traefik } from './traefik.ts'
 import { valkey } from './valkey.ts'
+import { rclone } from './rclone.ts'
+import { seaweedfs } from './seaweedfs.ts'
 
 /** The artifacts of the components. Only the tests that need them build them. */
 export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
@@ -17,6 +19,8 @@ export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
   ...postgresql.artifacts,
   ...valkey.artifacts,
   //
+  ...rclone.artifacts,
+  seaweedfs,
 ]
 
 /** How the components' builds and images differ from upstream's. */
@@ -26,5 +30,6 @@ export const COMPONENT_DIFFERENCES: readonly string[] = [
   'Traefik is 3.7.1 from conda-forge under the tag v3.7.11.',
   'The PostgreSQL image has 18.4 from conda-forge on Debian 12, without Barman or additional extensions.',
   'Valkey is 8.1.1 from Debian 13 under the tag 8.1.4-alpine, with glibc instead of musl.',
+  'The rclone image has the build of conda-forge and the busybox of Debian, and no CA certificates.',
   //
 ]

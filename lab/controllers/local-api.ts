@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:https'
-import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { runCommandWith } from '../command.ts'
+import { freePorts } from '../free-ports.ts'
 import { startProcess, type LocalProcess } from './local-process.ts'
 
 /** Startup takes eight seconds on a busy host, and ten times as long during builds. */
@@ -172,18 +172,4 @@ function caller(folder: string, host: string, port: number): LocalApi['call'] {
       sent.on('error', reject)
       sent.end(body === undefined ? undefined : JSON.stringify(body))
     })
-}
-
-/** Returns distinct unused ports. */
-async function freePorts(address: string, count: number): Promise<readonly number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer()
-      await new Promise<void>((resolve, reject) => server.once('error', reject).listen(0, address, resolve))
-      return server
-    }),
-  )
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
 }
