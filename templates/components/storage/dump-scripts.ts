@@ -56,6 +56,7 @@ rclone copyto "dumps:$DUMP" dump
 /**
  * Replaces the role's objects in one transaction. Only a pg_restore that has read the whole dump prints its COMMIT.
  * Grants and comments on extensions are left out, because they can need other roles or a superuser.
+ * pg_restore starts by setting transaction_timeout, which servers before version 17 reject.
  */
 const restore = `${START}tables=$(${PSQL} --command "SELECT count(*) FROM pg_class c
   WHERE relkind IN ('r', 'p') AND relnamespace::regnamespace::text !~ '^(pg_|information_schema$)'
@@ -66,8 +67,10 @@ grep -v '^[0-9]*; 0 0 COMMENT - EXTENSION ' contents > wanted
 {
   echo "SET client_min_messages = error; SET lock_timeout = '1min'; BEGIN; DROP OWNED BY CURRENT_USER;"
   pg_restore --single-transaction --no-owner --no-privileges --use-list wanted --file - dump && touch complete
-} | ${PSQL} --set VERBOSITY=terse > /dev/null
+} | { sed '1,/^SET client_encoding /{/^SET transaction_timeout /d;}' && touch filtered; } |
+  ${PSQL} --set VERBOSITY=terse > /dev/null
 test -e complete
+test -e filtered
 `
 
 export const DUMP_SCRIPTS = { dump, upload, list, download, restore } as const

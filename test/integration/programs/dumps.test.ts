@@ -59,7 +59,7 @@ function newBucket(): string {
 }
 
 /** A cluster with an empty database, and an API whose pods have ended by the time they are created. */
-async function cluster(server: PostgresServer, bucket: string, keep = 14) {
+async function cluster(server: PostgresServer, bucket: string, keep = 14, PATH = process.env['PATH']) {
   const { path, text } = example('d-k3s-tailnet')
   const document = parseDocument(text)
   document.setIn(['spec', 'backup', 'postgresql'], { keep, s3: { endpoint, bucket, secret: 's3' } })
@@ -86,7 +86,7 @@ async function cluster(server: PostgresServer, bucket: string, keep = 14) {
       ])
       const local = { WORK, REPORT, PGHOST: '127.0.0.1', PGPORT: port, PGDATABASE: pathname.slice(1) }
       const { code = 0, stderr }: Json = await promisify(execFile)(command[0], command.slice(1).map(expand), {
-        env: { ...Object.fromEntries(variables), ...local, PATH: process.env['PATH'] },
+        env: { ...Object.fromEntries(variables), ...local, PATH },
       }).catch((error) => error)
       const message = readFileSync(REPORT, 'utf8') || (code === 0 ? '' : stderr)
       containerStatuses.push({ name, state: { terminated: { exitCode: code, message } } })
@@ -189,4 +189,16 @@ test('a restore that fails leaves the database as it was', async () => {
   // rclone accepts a file that ends after a whole block, so this one fails only after the tables were dropped.
   truncateSync(join(home.directory, `${name}.bin`), 32 + 2 * (65_536 + 16))
   await fails(name, 'end of file')
+})
+
+test('a newer pg_restore loads a dump into an older server, and leaves rows that look like its settings', async () => {
+  // Since version 17 it sets a parameter that earlier servers reject.
+  const setting = 'SET transaction_timeout = 0;'
+  const bin = mkdtempSync(join(root, 'bin-'))
+  const newer = `PATH=\${PATH#*:}; pg_restore "$@" | sed '/^SET idle_in_transaction_session_timeout/a ${setting}'`
+  writeFileSync(join(bin, 'pg_restore'), `#!/bin/sh\n${newer}\n`, { mode: 0o755 })
+  const home = await cluster(original, newBucket(), 14, `${bin}:${process.env['PATH']}`)
+  await home.sql(`CREATE TABLE lines AS SELECT '${setting}' AS line`)
+  await home.restore(await home.dump(), true)
+  expect(await home.sql('SELECT line FROM lines')).toEqual([{ line: setting }])
 })
