@@ -12,7 +12,10 @@ export const rclone: ImageSet = {
   images: async (folderOf) => [
     {
       reference: `docker.io/rclone/rclone:${program.version}`,
-      layers: [await toolsLayer(folderOf), programs('usr/local/bin', join(folderOf(program), 'root/opt/conda/bin/rclone'))],
+      layers: [
+        await toolsLayer(folderOf),
+        programs('usr/local/bin', join(folderOf(program), 'root/opt/conda/bin/rclone')),
+      ],
       entrypoint: ['rclone'],
     },
   ],

@@ -68,7 +68,8 @@ export async function openS3Server(cacheDir: string, address: string, buckets: r
   const deadline = Date.now() + START_MS
   const untilOk = async (url: string, method: string): Promise<void> => {
     while ((await fetch(url, { method }).catch(() => undefined))?.ok !== true) {
-      if (server.exit() !== undefined || Date.now() > deadline) throw new Error(`SeaweedFS is not responding: ${server.logs()}`)
+      if (server.exit() !== undefined || Date.now() > deadline)
+        throw new Error(`SeaweedFS is not responding: ${server.logs()}`)
       await sleep(POLL_INTERVAL_MS)
     }
   }

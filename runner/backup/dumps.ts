@@ -88,7 +88,7 @@ async function installedCronJob({ kube, cluster }: DumpContext, database: Dumped
   throw new Problem({
     code: 'dump.not-installed',
     what: `the CronJob ${namespace}/${name} does not exist yet`,
-    remedy: `Merge \`backup.postgresql\`, and wait until \`slipway status ${cluster}\` shows the GitOps engine as ready.`,
+    remedy: `Merge \`backup.postgresql\`, and wait: the GitOps engine creates the CronJob after the database. \`slipway status ${cluster}\` shows its errors.`,
     retry: 'later',
   })
 }

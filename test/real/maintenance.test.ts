@@ -170,7 +170,7 @@ describe.skipIf(missing !== undefined)(
     })
 
     test("recovers from losing the control plane and runner, using the repository, an encrypted backup and a user's key", async () => {
-      const [take = '', copy = '', restore = '', rest = ''] = codeBlocks('back-up-and-restore.md', 'sh')
+      const [take = '', , , copy = '', restore = '', rest = ''] = codeBlocks('back-up-and-restore.md', 'sh')
       const spec = at(TO)
       // The user has a clone, the runner's configuration, the backup key and, shortly, the backup.
       checkout.put('../recovery.agekey', `${recovery.identity}\n`)

@@ -30,7 +30,8 @@ describe('written pages', () => {
   // The real tier selects shell blocks by position, so a new block must be added there too.
   test.each([
     ['air-gapped.md', 5],
-    ['back-up-and-restore.md', 4],
+    ['back-up-and-restore.md', 6],
+    ['back-up-postgresql.md', 4],
     ['../tutorials/first-week.md', 7],
     ['replace-a-node.md', 2],
     ['upgrade-kubernetes.md', 3],
