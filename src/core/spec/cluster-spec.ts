@@ -244,7 +244,7 @@ export interface Repository {
 
 /** Rolling upgrade settings. */
 export interface Upgrades {
-  /** The number of workers upgraded at a time. Control controlPlanes are always upgraded one at a time. */
+  /** The number of workers upgraded at a time. Control planes are always upgraded one at a time. */
   readonly parallel: number
   /** How long to wait for a node to drain. A stuck pod fails the run. */
   readonly drainTimeoutSeconds: number

@@ -52,7 +52,7 @@ function componentDisk(draft: Draft, name: (typeof DISK_COMPONENTS)[number]): re
       ]
   const { machines } = draft.spec
   const workers = machines.filter(({ role }) => role === 'worker')
-  // Control controlPlanes run pods if there are no workers.
+  // Control planes run pods if there are no workers.
   const candidates = workers.length === 0 ? machines : workers
   if (!draft.complete || candidates.some((machine) => extraDisks(machine).some((disk) => disk.purpose === purpose)))
     return problems

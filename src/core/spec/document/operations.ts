@@ -98,7 +98,7 @@ export const backup = z
           .max(20)
           .default([])
           .describe(
-            'The age recipients who can restore. Every backup is encrypted to them before it is written. At minimum one is required.',
+            'The age recipients who can restore. Every backup is encrypted to them before it is written. At least one is required.',
           ),
         s3: bucket
           .optional()
@@ -158,7 +158,7 @@ export const upgrades = z
       .min(1)
       .max(10)
       .default(1)
-      .describe('The number of workers to upgrade at a time. Control controlPlanes are always upgraded one at a time.'),
+      .describe('The number of workers to upgrade at a time. Control planes are always upgraded one at a time.'),
     drainTimeout: duration
       .refine((text) => durationSeconds(text) <= MAX_DRAIN_SECONDS, 'must be an hour or less')
       .default(DRAIN_TIMEOUT)
