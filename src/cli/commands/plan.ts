@@ -71,6 +71,7 @@ export const plan: CommandSpec<{
         changes:
           review !== undefined || rootChangesOf(cluster).length > 0 || base?.changedBundles.includes(cluster) === true,
         losses: (review?.losses.length ?? 0) > 0,
+        maintenance: base?.maintenance.get(cluster)?.phrase,
       }
       if (found === undefined) print(terminalProblems(problems))
       else print(terminalPlan(found, { steps: options.steps === true, ...beyond }))

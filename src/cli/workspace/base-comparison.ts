@@ -2,6 +2,7 @@ import { changesBundle } from '../../blueprint/blueprint.ts'
 import type { RepositoryFiles } from '../../core/manifests/model.ts'
 import { rootAccessChanges } from '../../core/policy/root-access.ts'
 import type { ManifestReview } from '../../core/report/manifests.ts'
+import { type MaintenanceChange, maintenanceChange } from '../../core/report/spec-changes.ts'
 import { gitLine } from '../../forge/local/git.ts'
 import { LOCAL, localForge } from '../../forge/local/index.ts'
 import {
@@ -24,6 +25,7 @@ export interface BaseComparison {
   readonly rootChanges: ReadonlyMap<string, readonly string[]>
   /** The clusters whose spec renders another bundle than before. */
   readonly changedBundles: readonly string[]
+  readonly maintenance: ReadonlyMap<string, MaintenanceChange | undefined>
 }
 
 /**
@@ -57,13 +59,17 @@ export async function compareWithBase(
     const changedBundles = clusters.flatMap(({ cluster, spec }) =>
       changesBundle(previous.get(cluster), spec) ? [cluster] : [],
     )
+    const maintenance = new Map(
+      clusters.map(({ cluster, spec }) => [cluster, spec && maintenanceChange(previous.get(cluster), spec)]),
+    )
     const after =
       workspace.commit === undefined
         ? await filesOnDisk(workspace, mergeBase, old)
         : await committedFiles(workspace, commit)
     // Loaded here, so that commands without a base start quickly.
     const { reviewManifests } = await import('../../blueprint/review-manifests.ts')
-    return { name, rootChanges, changedBundles, manifests: await reviewManifests({ before: old, after, repository }) }
+    const manifests = await reviewManifests({ before: old, after, repository })
+    return { name, rootChanges, changedBundles, maintenance, manifests }
   }
   return undefined
 }

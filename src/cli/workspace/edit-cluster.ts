@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { changesBundle } from '../../blueprint/blueprint.ts'
 import { planWithFacts } from '../../blueprint/versions.ts'
 import { type BeyondPlan, headline } from '../../core/report/plan-summary.ts'
+import { maintenanceChange } from '../../core/report/spec-changes.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { isOverLimit } from '../../core/spec/source-text.ts'
@@ -69,7 +70,10 @@ export async function editCluster(
     summary,
     denials = [],
     runnerFile,
-  } = await planHeadline(call, workspace, after.spec, { changes: changesBundle(before.spec, after.spec) })
+  } = await planHeadline(call, workspace, after.spec, {
+    changes: changesBundle(before.spec, after.spec),
+    maintenance: maintenanceChange(before.spec, after.spec)?.phrase,
+  })
   print(`${cluster}: ${summary}\n\n`)
   if (denials.length > 0)
     print(

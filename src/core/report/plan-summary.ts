@@ -16,6 +16,8 @@ export function describeLoss({ detail, volumes, copies }: Destruction): string {
 export interface BeyondPlan {
   readonly changes?: boolean
   readonly losses?: boolean
+  /** Such as `turns on unattended updates`. */
+  readonly maintenance?: string | undefined
 }
 
 /** The one-line summary of a plan, e.g. `2 machines join, 1 reboots, nothing is destroyed`. */
@@ -24,6 +26,7 @@ export function headline(
   beyond: BeyondPlan = {},
 ): string {
   if (plan.detached === true) return 'detached'
+  if (plan.steps.length === 0 && beyond.maintenance !== undefined) return beyond.maintenance
   if (plan.steps.length === 0) return beyond.changes === true ? 'no machine changes' : 'nothing to change'
   const record = beyond.changes === true ? undefined : importHeadline(plan.steps)
   if (record !== undefined) return record
@@ -52,7 +55,7 @@ export function headline(
     phrases.push(lost === 0 ? 'the cluster is destroyed' : `the cluster is destroyed with ${count(lost, 'machine')}`)
   else if (lost === 0 && (beyond.losses === true || plan.destroys.length > 0)) phrases.push('no machine is destroyed')
   else phrases.push(lost === 0 ? 'nothing is destroyed' : `${lost} ${lost === 1 ? 'is' : 'are'} destroyed`)
-  return [...upgradePhrase(plan.machines), ...phrases].join(', ')
+  return [...upgradePhrase(plan.machines), ...(beyond.maintenance ? [beyond.maintenance] : []), ...phrases].join(', ')
 }
 
 /** Read from the machines' summaries, because stored plans keep no step payloads. */

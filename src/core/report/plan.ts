@@ -27,6 +27,7 @@ import {
   type ComponentChange,
   componentPhrases,
   componentSection,
+  maintenanceSection,
   type SpecChanges,
   specPhrases,
   specSection,
@@ -124,7 +125,8 @@ export function planTitle(report: ClusterPlanReport): string {
     return `${cluster}: ${all.length === 0 ? 'changes to an existing cluster' : all.join(', ')} (from a fork, not planned)`
   }
   const changes = manifests !== undefined || rootChanges !== undefined || (bundle?.changes.length ?? 0) > 0
-  return `${cluster}: ${[...phrases, headline(plan, { changes, losses: (manifests?.losses.length ?? 0) > 0 })].join(', ')}`
+  const beyond = { changes, losses: (manifests?.losses.length ?? 0) > 0, maintenance: existing?.maintenance?.phrase }
+  return `${cluster}: ${[...phrases, headline(plan, beyond)].join(', ')}`
 }
 
 function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): string {
@@ -152,6 +154,7 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     ].join('\n\n')
   const quotes = depth === 'everything' && input.plaintextValues === undefined
   const fileChanges = [
+    maintenanceSection(input.existing?.maintenance),
     componentSection(input.components ?? []),
     valuesSection(input.values ?? [], quotes),
     plaintextWarning(input),
@@ -411,7 +414,9 @@ function stepsBeforeMerge({ plan, next, facts, existing, denied = [] }: ClusterP
   ]
 }
 
-function nextAfterApproval({ plan, next, bundle, manifests }: ClusterPlanReport, noun: string): string {
+function nextAfterApproval({ plan, next, bundle, manifests, existing }: ClusterPlanReport, noun: string): string {
+  if (plan?.steps.length === 0 && existing?.maintenance !== undefined)
+    return `merge this ${noun}. The new \`upgrades\` settings take effect with the merge.`
   if (plan?.steps.length === 0 && (manifests?.objects.length ?? 0) + (manifests?.losses.length ?? 0) > 0)
     return `merge this ${noun}. No machine changes, and the GitOps engine applies your manifests.`
   if (plan?.steps.length === 0)

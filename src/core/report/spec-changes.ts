@@ -1,5 +1,6 @@
 import { canonical } from '../canonical.ts'
 import type { Component } from '../model/component.ts'
+import { describeWindow } from '../policy/maintenance-window.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { count, versionChange } from './plan-summary.ts'
@@ -77,10 +78,37 @@ export function componentSection(changes: readonly ComponentChange[]): string {
   return clauses.length === 0 ? '' : `**Components:** the GitOps engine ${clauses.join('; ')}.`
 }
 
+/** A change to when nodes may restart. It takes effect with the merge, and no step of a plan shows it. */
+export interface MaintenanceChange {
+  /** For a headline. */
+  readonly phrase: string
+  /** Set if unattended updates run after the merge: `from 02:00 to 05:00 UTC on sun`. */
+  readonly unattendedWindow?: string
+}
+
+export function maintenanceChange(before: ClusterSpec | undefined, after: ClusterSpec): MaintenanceChange | undefined {
+  if (before === undefined) return undefined
+  const [old, now] = [before, after].map(({ upgrades: { window } }) => window && describeWindow(window))
+  const isUnattended = after.upgrades.unattended === true
+  const runs = isUnattended && now !== undefined ? { unattendedWindow: now } : {}
+  if (isUnattended !== (before.upgrades.unattended === true))
+    return { phrase: `turns ${isUnattended ? 'on' : 'off'} unattended updates`, ...runs }
+  if (old === now) return undefined
+  if (now === undefined) return { phrase: 'removes the maintenance window' }
+  return { phrase: old === undefined ? 'sets a maintenance window' : 'changes the maintenance window', ...runs }
+}
+
+export function maintenanceSection(change: MaintenanceChange | undefined): string {
+  return change?.unattendedWindow === undefined
+    ? ''
+    : `**Unattended updates:** after the merge, nodes are drained and may reboot, one at a time and without a pull request, ${change.unattendedWindow}. If that window is open, this starts at once.`
+}
+
 /** The difference between two versions of a cluster file. It is all that is known of a fork's effect on a cluster. */
 export interface SpecChanges {
   /** Such as `Kubernetes 1.36 → 1.37`. */
   readonly upgrade?: string
+  readonly maintenance?: MaintenanceChange
   readonly destroys: boolean
   readonly machines: Readonly<Record<(typeof VERBS)[number], readonly string[]>>
 }
@@ -91,7 +119,9 @@ export function specChanges(before: ClusterSpec | undefined, after: ClusterSpec)
     new Map(machines.map((machine) => [machine.name, canonical(machine)]))
   const [old, now] = [texts(before ?? after), texts(after)]
   const [from, to] = [before?.kubernetes?.version, after.kubernetes?.version]
+  const maintenance = maintenanceChange(before, after)
   return {
+    ...(maintenance && { maintenance }),
     ...(from !== undefined && to !== undefined && from !== to && { upgrade: `Kubernetes ${versionChange(from, to)}` }),
     destroys: after.lifecycle === 'destroy',
     machines: {
@@ -102,10 +132,11 @@ export function specChanges(before: ClusterSpec | undefined, after: ClusterSpec)
   }
 }
 
-export function specPhrases({ upgrade, destroys, machines }: SpecChanges): readonly string[] {
+export function specPhrases({ upgrade, maintenance, destroys, machines }: SpecChanges): readonly string[] {
   return [
     ...(destroys ? ['sets lifecycle to destroy'] : []),
     ...(upgrade === undefined ? [] : [upgrade]),
+    ...(maintenance === undefined ? [] : [maintenance.phrase]),
     ...VERBS.flatMap((verb) => phrase(verb, machines[verb], 'machine')),
   ]
 }

@@ -64,6 +64,17 @@ test('the comment names the limit that a removal needs', async () => {
   expect(lines(number)).toEqual({ allow: { destroys: 1 } })
 })
 
+test('the comment says that unattended updates restart nodes, although the plan has no steps', async () => {
+  const { h, comment } = await running()
+  const settings = `  backup: { etcd: { recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p] } }
+  upgrades: { unattended: true, window: { days: [sun], from: '02:00', to: '05:00' } }
+`
+  const text = comment(await openAndPlan(h, { branch: 'unattended', spec: homeSpec() + settings }))
+  expect(text).toContain('### `home`: turns on unattended updates\n')
+  expect(text).toMatch(/nodes are drained and may reboot.* from 02:00 to 05:00 UTC on sun/)
+  expect(text).not.toContain('changes no machines')
+})
+
 test('nothing is predicted for a fork, or for a runner that reports no policy', async () => {
   const { h, report, comment } = await running()
   expect(comment(await openAndPlan(h, GROWN))).toMatch(/^(?!.*runner\.yaml).*1 machine joins/s)

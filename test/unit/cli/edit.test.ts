@@ -114,6 +114,14 @@ describe('config', () => {
     expect(out.match(/^\S+/gm) ?? []).toEqual(expected)
   })
 
+  test.each([
+    ['', 'sets a maintenance window'],
+    ["  upgrades: { window: { from: '01:00', to: '02:00' } }\n", 'changes the maintenance window'],
+  ])('set names a change to the maintenance window after %j', async (before, phrase) => {
+    const { out } = await repository(SPEC + before).run('config', 'set', 'home', 'upgrades.window', '{from: 2:00, to: 5:00}')
+    expect(out).toContain(`home: ${phrase}, `)
+  })
+
   test('get fails for a key that is not set', async () => {
     expect(await repository().run('config', 'get', 'home', 'gitops.interval')).toMatchObject({ status: 1, out: '' })
   })
