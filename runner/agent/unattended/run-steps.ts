@@ -19,13 +19,21 @@ export function openRunLog<Lan>(context: UpdateContext<Lan>, { digest, steps }: 
   const job = `${runId(cluster, clock.now())}-updates`
   const append = startRunLog(keys, { job, cluster, plan: digest, steps: steps.length, startedAt: currentTime(context) })
   let seq = 0
-  const emit = (body: RunEventBody): void => {
+  const emit = (event: RunEventBody): void => {
+    const body = withResumeAdvice(event, cluster)
     append({ ...body, seq: ++seq, at: currentTime(context) })
     const line = eventLine(body)
     if (line !== undefined) log.info(line, { job, cluster })
   }
   emit({ kind: 'started', runner: identity.name, steps: steps.length })
   return { id: job, emit }
+}
+
+/** Steps advise `/slipway apply`, which would apply pending changes and leave the updates stopped. */
+function withResumeAdvice(event: RunEventBody, cluster: string): RunEventBody {
+  if (event.kind !== 'step-failed' || event.problem.remedy === undefined) return event
+  const remedy = event.problem.remedy.replaceAll('comment `/slipway apply`', `run \`slipway updates resume ${cluster}\``)
+  return { ...event, problem: { ...event.problem, remedy } }
 }
 
 export interface Execution<Lan> {
