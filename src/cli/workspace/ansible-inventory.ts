@@ -9,12 +9,17 @@ const VARIABLES = ['group_vars', 'host_vars']
 /** What Ansible ignores in an inventory directory (`INVENTORY_IGNORE_EXTS`), apart from `.ini`. */
 const IGNORED = /^(?:group_vars|host_vars|vars_plugins)$|\.(?:py[co]|swp|bak|rpm|md|txt|rst|orig|cfg|retry)$/
 const INVENTORY_NAME = /(?:^|\/)(?:hosts|inventory)(?:\.(?:ini|ya?ml|json))?$/
-/**
- * An INI section, a section of a YAML group, or a host with its address. Ansible would also take each line of any other
- * file for a host, and Kubespray keeps credentials in this directory.
- */
-const INVENTORY_CONTENT =
-  /^\[[^\]\s]+\][ \t]*(?:#.*)?\r?$|^[\w-]+:\s+(?:#.*\s+)*(?:hosts|children|vars):|"(?:hosts|children)" ?:|^\S+ .*\bansible_host=/m
+/** How an inventory is recognized. Ansible would take each line of any file for a host, but Kubespray keeps credentials here. */
+const INVENTORY_CONTENT = [
+  // An INI section.
+  /^\[[^\]\s]+\][ \t]*(?:#.*)?\r?$/m,
+  // An INI host with its address or login.
+  /^\S+ .*\bansible_host=/m,
+  /^[\w.:[\]-]+[ \t]+(?:\w+=\S+[ \t]+)*(?:ansible_\w+|ip|access_ip)=/m,
+  // A section of a YAML group, in block or flow style.
+  /^\uFEFF?["']?[\w-]+["']?:\s+(?:[#&][^\n]*\n\s*)*(?:\{\s*)?["']?(?:hosts|children|vars)["']?:/m,
+  /"(?:hosts|children)" ?:/,
+]
 const MAX_FILE_BYTES = 1024 * 1024
 /** Symbolic links are followed, as Ansible does. This ends a loop of them. */
 const MAX_DEPTH = 8
@@ -46,7 +51,7 @@ function findInventories(directory: string): Pick<InventoryFiles, 'inventories' 
     const isNamed = INVENTORY_NAME.test(path)
     if (!isNamed && statSync(join(directory, path)).size > MAX_FILE_BYTES) return []
     const text = readText(join(directory, path))
-    return isNamed || INVENTORY_CONTENT.test(text) ? [{ path, text }] : []
+    return isNamed || INVENTORY_CONTENT.some((pattern) => pattern.test(text)) ? [{ path, text }] : []
   })
   if (found.length === 0)
     throw inventoryProblem(

@@ -139,6 +139,17 @@ describe('import', () => {
     expect(out + repo.read(FILE)).not.toMatch(/hunter2|sample|retired/)
   })
 
+  test.each([
+    ['more.yml', 'all: { vars: { ansible_user: ada } }\n'],
+    ['more.yml', "'all':\n  'vars':\n    ansible_user: ada\n"],
+    ['more.yml', '\uFEFFall: &all\r\n  # logins\r\n  vars:\r\n    ansible_user: ada\r\n'],
+    ['more', 'cp\tansible_user=ada\n'],
+  ])('merges %s with %j from the directory', async (name, text) => {
+    using repo = repository({ 'lab/hosts': ONE_HOST, [`lab/${name}`]: text })
+    await slipway(repo.folder, ['import', 'kubespray', 'lab'])
+    expect(repo.read(FILE)).toContain('user: ada')
+  })
+
   test("Kubespray's own groups do not outrank the user's", () => {
     const variables = { 'group_vars/kube_node.yml': 'ansible_user: a\n', 'group_vars/pis.yml': 'ansible_user: b\n' }
     expect(convert(`${ONE_HOST}[kube_node]\nw\n[pis]\nw\n`, variables).spec.machines[1]).toMatchObject({ user: 'b' })
