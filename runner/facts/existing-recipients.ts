@@ -2,11 +2,11 @@ import { isRecord } from '../../src/core/model/conditions.ts'
 import type { GitopsFacts } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/model/problem.ts'
 import type { ExistingEngine } from '../../src/core/spec/cluster-spec.ts'
-import { ageRecipient } from '../../src/secrets/age.ts'
+import { readAgeKeyFile } from '../../src/secrets/age.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 
 /** The limit of the facts document. */
-const MAX_RECIPIENTS = 50
+const MAX_LISTED = 50
 
 /**
  * The public halves of the age keys that the user's Flux decrypts with. Absent unless they are all that it can decrypt
@@ -15,22 +15,24 @@ const MAX_RECIPIENTS = 50
 export async function existingRecipients(
   { namespace, decryptionSecret: name }: ExistingEngine,
   kube: KubeApi,
-): Promise<Pick<GitopsFacts, 'recipients'>> {
+): Promise<Pick<GitopsFacts, 'recipients' | 'malformedKeys'>> {
   if (name === undefined) return {}
   const secret = await kube.get({ apiVersion: 'v1', kind: 'Secret', namespace, name }).catch((error: unknown) => {
     if (!(error instanceof Problem) || error.code !== 'kube.forbidden') throw error
   })
   const entries = Object.entries(isRecord(secret?.['data']) ? secret['data'] : {})
+  const files = await Promise.all(
+    entries
+      .filter(([entry]) => entry.endsWith('.agekey'))
+      .map(async ([entry, value]) => ({
+        entry,
+        ...(await readAgeKeyFile(Buffer.from(String(value), 'base64').toString('utf8'))),
+      })),
+  )
+  const malformedKeys = files.filter(({ isMalformed }) => isMalformed).map(({ entry }) => entry)
+  if (malformedKeys.length > 0) return { malformedKeys: malformedKeys.slice(0, MAX_LISTED) }
   // Other entries are PGP keys or the credentials of a KMS.
-  if (entries.some(([entry]) => !entry.endsWith('.agekey'))) return {}
-  const identities = entries
-    .flatMap(([, value]) => Buffer.from(String(value), 'base64').toString('utf8').split('\n'))
-    .map((line) => line.trim())
-    .filter((line) => line !== '' && !line.startsWith('#'))
-  try {
-    const recipients = [...new Set(await Promise.all(identities.map(ageRecipient)))].toSorted()
-    return recipients.length === 0 || recipients.length > MAX_RECIPIENTS ? {} : { recipients }
-  } catch {
-    return {}
-  }
+  if (files.length < entries.length || files.some(({ hasPlugin }) => hasPlugin)) return {}
+  const recipients = [...new Set(files.flatMap(({ keys }) => keys.map(({ recipient }) => recipient)))].toSorted()
+  return recipients.length === 0 || recipients.length > MAX_LISTED ? {} : { recipients }
 }

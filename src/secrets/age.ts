@@ -23,6 +23,24 @@ export function ageRecipient(identity: string): Promise<string> {
   return identityToRecipient(identity)
 }
 
+/** Reads an age identity file. Only its plugin can read a plugin's identity, so that is no key pair and not malformed. */
+export async function readAgeKeyFile(
+  text: string,
+): Promise<{ readonly keys: readonly AgeKeyPair[]; readonly hasPlugin: boolean; readonly isMalformed: boolean }> {
+  const lines = text
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => line !== '' && !line.startsWith('#'))
+  const identities = lines.filter((line) => !line.startsWith('AGE-PLUGIN-'))
+  const keys: AgeKeyPair[] = []
+  for (const identity of identities) {
+    // The error may quote the key.
+    const recipient = await ageRecipient(identity).catch(() => undefined)
+    if (recipient !== undefined) keys.push({ identity, recipient })
+  }
+  return { keys, hasPlugin: identities.length < lines.length, isMalformed: keys.length < identities.length }
+}
+
 /**
  * Encrypts a stream to recipients as a binary age file, in 64 KiB chunks, without buffering the whole input or output.
  */

@@ -8,6 +8,8 @@ const ENGINES = { flux: 'Flux', argocd: 'Argo CD', fleet: 'Fleet' } as const
 /** Formats the observed state: nodes, the GitOps engine and its public keys. */
 export function clusterState(facts: Facts): string {
   const { kubernetes, gitops } = facts
+  // The problem is printed next, and may be a wrong CA or a rejected credential.
+  if (facts.imported?.problem !== undefined) return `${facts.cluster}: the cluster cannot be inspected\n`
   if (kubernetes === undefined) return `${facts.cluster}: the Kubernetes API is unreachable\n`
   const nodes = Object.entries(kubernetes.nodes).sort(([a], [b]) => (a < b ? -1 : 1))
   const certificates = certificateExpiry(facts)
@@ -37,6 +39,8 @@ export function clusterState(facts: Facts): string {
         `  deploy key ${deployKey.fingerprint}, ${deployKey.registered ? 'registered read-only' : 'not registered yet'}\n`,
       )
     if (recipient !== undefined) lines.push(`  secrets are encrypted to ${recipient}\n`)
+    for (const entry of gitops.malformedKeys ?? [])
+      lines.push(`! ${visible(entry)} in the decryption Secret has a line that is not a valid age key\n  → Correct or remove that line. Until then, Slipway cannot check which files Flux can decrypt.\n`)
   }
   return lines.join('')
 }

@@ -376,6 +376,8 @@ export interface GitopsFacts {
   readonly recipient?: string
   /** Of the user's own Flux: every age key in its decryption Secret. Absent if that also holds other kinds of keys. */
   readonly recipients?: readonly string[]
+  /** The entries of that Secret with a line that is not a valid age key. */
+  readonly malformedKeys?: readonly string[]
   readonly status?: EngineStatus
 }
 

@@ -454,6 +454,7 @@ export const FactsJson = z.strictObject({
       deployKey: z.strictObject({ fingerprint: z.string().max(100), registered: z.boolean() }).optional(),
       recipient: z.string().max(2100).optional(),
       recipients: z.array(z.string().max(2100)).max(50).optional(),
+      malformedKeys: z.array(z.string().max(253)).max(50).optional(),
       status: z
         .strictObject({
           state: z.enum(['ready', 'progressing', 'failed', 'unknown']),

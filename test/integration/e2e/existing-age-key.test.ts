@@ -153,6 +153,12 @@ describe('an age key rotation', () => {
     await setCopy()
   })
 
+  test('does not skip a malformed key', async () => {
+    await setCopy(`${site.ageFile}${(await newAgeKey()).identity.slice(0, -1)}\n`)
+    expect(await attempt()).toMatchObject(refused('rotation.malformed-key', /\.agekey in Secret /))
+    await setCopy()
+  })
+
   test('does not write a Secret that a controller owns', async () => {
     const { uid } = (await site.get('secret', 'flux-system', 'sops-age')).metadata
     await setCopy(site.ageFile, {

@@ -1,7 +1,7 @@
 import type { KubeObject } from '../../../../src/core/model/component.ts'
 import { text } from '../../../../src/core/model/conditions.ts'
 import { sameGroups } from '../../../../src/core/rotation/existing-engine.ts'
-import { type AgeKeyPair, ageRecipient } from '../../../../src/secrets/age.ts'
+import { type AgeKeyPair, readAgeKeyFile } from '../../../../src/secrets/age.ts'
 import type { GitMirror } from '../../../clients/git-mirror.ts'
 import {
   applierOf,
@@ -24,8 +24,6 @@ import {
  */
 export const SLIPWAY_ENTRY = 'slipway.agekey'
 
-const IDENTITY = /AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]+/g
-
 export interface ClusterKey extends AgeKeyPair {
   readonly entry: string
 }
@@ -46,7 +44,7 @@ export interface Decryption {
   readonly others: readonly KubeObject[]
 }
 
-/** @throws Problem `rotation.flux-source`, `rotation.no-identity` or `rotation.secret-managed` */
+/** @throws Problem `rotation.flux-source`, `rotation.no-identity`, `rotation.malformed-key` or `rotation.secret-managed` */
 export async function readDecryption(flux: ExistingFlux, mirror: GitMirror): Promise<Decryption> {
   const { kube, lan } = flux
   const { branch } = lan.spec.gitops.repository
@@ -108,10 +106,14 @@ async function keysIn(secret: KubeObject): Promise<readonly ClusterKey[]> {
   const keys: ClusterKey[] = []
   for (const [entry, content] of Object.entries(entriesOf(secret))) {
     if (!entry.endsWith('.agekey')) continue
-    for (const identity of content.replaceAll(/^\s*#.*/gm, '').match(IDENTITY) ?? []) {
-      const recipient = await ageRecipient(identity).catch(() => undefined)
-      if (recipient !== undefined) keys.push({ entry, identity, recipient })
-    }
+    const file = await readAgeKeyFile(content)
+    if (file.isMalformed)
+      throw refusal(
+        'rotation.malformed-key',
+        `${entry} in ${titleOf(secret)} has a line that is not a valid age key`,
+        'Correct or remove that line, then request the rotation again.',
+      )
+    keys.push(...file.keys.map((key) => ({ entry, ...key })))
   }
   return keys
 }

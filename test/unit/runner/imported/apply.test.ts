@@ -176,6 +176,22 @@ test("status, doctor and the snapshot show the cluster's nodes and the user's en
   expect(site.written).toEqual(new Set())
 })
 
+test("status names the entry with a malformed age key, and does not take a plugin's key for one", async () => {
+  await using site = await imported()
+  await site.bootstrapFlux()
+  const truncated = (await newAgeKey()).identity.slice(0, -1)
+  await site.userApplies({
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { ...ROOT, name: 'sops-age' },
+    stringData: { 'cut.agekey': `${truncated}\n`, 'token.agekey': 'AGE-PLUGIN-YUBIKEY-1QQQQ\n' },
+  })
+  site.spec({ gitops: EXISTING })
+  const { out } = await site.run('status home')
+  expect(out).toContain('! cut.agekey in the decryption Secret')
+  for (const text of ['token.agekey', truncated]) expect(out).not.toContain(text)
+})
+
 test('every path refuses another cluster behind the same connection', async () => {
   await using site = await imported()
   await using other = await imported()
@@ -192,6 +208,7 @@ test('every path refuses another cluster behind the same connection', async () =
     'volumes list home',
   ]) {
     const { status: exit, out, err } = await site.run(command)
+    expect(out).not.toContain('unreachable')
     expect([command, exit, `${out}${err}`]).toEqual([command, 1, expect.stringContaining('is for another cluster')])
   }
   const config = site.config()
