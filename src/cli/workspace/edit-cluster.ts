@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { changesBundle } from '../../blueprint/blueprint.ts'
 import { planWithFacts } from '../../blueprint/versions.ts'
+import { FileProblems } from '../../core/model/problem.ts'
 import { type BeyondPlan, headline } from '../../core/report/plan-summary.ts'
 import { maintenanceChange } from '../../core/report/spec-changes.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
@@ -113,6 +114,8 @@ async function planHeadline(
       ...(config && { denials: jobDenials({ plan, spec, facts }, undefined, config) }),
     }
   } catch (error) {
-    return { ...site, summary: `no plan: ${asProblem(error).what}` }
+    const { what, where } = asProblem(error)
+    // The message has only positions, which would seem to be in the cluster file.
+    return { ...site, summary: `no plan: ${error instanceof FileProblems ? `${where}:${what}` : what}` }
   }
 }

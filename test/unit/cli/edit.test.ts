@@ -143,6 +143,18 @@ describe('node', () => {
     ])
   })
 
+  test('add names runner.yaml if that file is invalid', async () => {
+    const { run, folder } = repository()
+    writeFileSync(join(folder, 'runner.yaml'), 'allow: {}\nallow: {}\n', { mode: 0o600 })
+    expect((await run('node', 'add', 'home', 'w-5', '--facts', 'none')).out).toContain('runner.yaml:2:1 duplicate')
+  })
+
+  test("add gives a bare address the other VMs' prefix length", async () => {
+    const { run, read } = repository()
+    await run('node', 'add', 'home', 'w-5', '--address', '10.4.0.40')
+    expect(read()).toContain('address: 10.4.0.40/24')
+  })
+
   test('add copies a VM with the next id and address, and remove restores the file', async () => {
     const { run, read } = repository()
     const { out } = await run('node', 'add', 'home', 'big', '--memory', '32GiB', '--label', 'tier=a', 'size=1')
