@@ -32,7 +32,10 @@ export function openRunLog<Lan>(context: UpdateContext<Lan>, { digest, steps }: 
 /** Steps advise `/slipway apply`, which would apply pending changes and leave the updates stopped. */
 function withResumeAdvice(event: RunEventBody, cluster: string): RunEventBody {
   if (event.kind !== 'step-failed' || event.problem.remedy === undefined) return event
-  const remedy = event.problem.remedy.replaceAll('comment `/slipway apply`', `run \`slipway updates resume ${cluster}\``)
+  const remedy = event.problem.remedy.replaceAll(
+    'comment `/slipway apply`',
+    `run \`slipway updates resume ${cluster}\``,
+  )
   return { ...event, problem: { ...event.problem, remedy } }
 }
 

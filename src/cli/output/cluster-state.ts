@@ -40,7 +40,9 @@ export function clusterState(facts: Facts): string {
       )
     if (recipient !== undefined) lines.push(`  secrets are encrypted to ${recipient}\n`)
     for (const entry of gitops.malformedKeys ?? [])
-      lines.push(`! ${visible(entry)} in the decryption Secret has a line that is not a valid age key\n  → Correct or remove that line. Until then, Slipway cannot check which files Flux can decrypt.\n`)
+      lines.push(
+        `! ${visible(entry)} in the decryption Secret has a line that is not a valid age key\n  → Correct or remove that line. Until then, Slipway cannot check which files Flux can decrypt.\n`,
+      )
   }
   return lines.join('')
 }

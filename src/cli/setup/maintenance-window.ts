@@ -7,7 +7,9 @@ import type { SetupContext } from './site.ts'
 
 const DAYS = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday']
 const TIME = String.raw`([01]?\d|2[0-3]):([0-5]\d)`
-const WINDOW = new RegExp(String.raw`^([a-z,\s]*)${TIME}\s*(?:-|–|to)\s*${TIME}(?:\s*utc)?$`)
+/** `mon-fri`. */
+const DAY_RANGE = /([a-z]+)\s*[-–]\s*([a-z]+)/g
+const WINDOW = new RegExp(String.raw`^([a-z,\s–-]*)${TIME}\s*(?:-|–|to)\s*${TIME}(?:\s*utc)?$`)
 const NONE = 'none'
 const EXAMPLE = 'sun 02:00-05:00'
 /** The line that `slipway init` writes. */
@@ -49,11 +51,30 @@ export async function chooseMaintenanceWindow(
 
 /** Converts `Sat, Sun 2:00-5:00` to the value of `upgrades.window`. Returns `undefined` for anything else. */
 function windowYaml(answer: string): string | undefined {
-  const match = WINDOW.exec(answer.trim().toLowerCase())
+  const match = WINDOW.exec(
+    answer
+      .trim()
+      .toLowerCase()
+      .replace(/\b24:00(?=(?:\s*utc)?$)/, '00:00'),
+  )
   if (match === null) return undefined
   const [, named = '', fromHour = '', fromMinute, toHour = '', toMinute] = match
-  const words = named.split(/[,\s]+/).filter((word) => word !== '' && word !== 'daily')
-  if (!words.every((word) => word.length >= 3 && DAYS.some((day) => `${day}s`.startsWith(word)))) return undefined
+  const words = named
+    .replaceAll(DAY_RANGE, expandDays)
+    .split(/[,\s]+/)
+    .filter((word) => word !== '' && word !== 'daily')
+  if (!words.every((word) => dayIndex(word) >= 0)) return undefined
   const days = words.length === 0 ? '' : `days: [${[...new Set(words.map((word) => word.slice(0, 3)))].join(', ')}], `
   return `{ ${days}from: '${fromHour.padStart(2, '0')}:${fromMinute}', to: '${toHour.padStart(2, '0')}:${toMinute}' }`
+}
+
+function dayIndex(word: string): number {
+  return word.length < 3 ? -1 : DAYS.findIndex((day) => `${day}s`.startsWith(word))
+}
+
+/** A range may span the end of the week, as in `fri-mon`. */
+function expandDays(range: string, first: string, last: string): string {
+  const [from, to] = [dayIndex(first), dayIndex(last)]
+  if (from < 0 || to < 0) return range
+  return [...DAYS, ...DAYS].slice(from, to + (to < from ? DAYS.length : 0) + 1).join(' ')
 }

@@ -87,6 +87,10 @@ export async function proposeProxmoxCluster(
       )
     },
   })
+  if (options.vlan === undefined && network?.cidr !== undefined && !isInSubnet(firstAddress, network.cidr))
+    dialog.warn(
+      `${firstAddress} is outside the subnet of ${bridge}, where ${node} has ${network.cidr}. Unless that bridge carries both subnets, the VMs will be unreachable: correct their addresses and gateway, or set a VLAN.`,
+    )
   const gateway = await dialog.text({
     message: 'What is their gateway?',
     flag: '--gateway',
@@ -140,6 +144,13 @@ function likelyGateway(firstAddress: string, ofNode: string | undefined): string
   const { base } = subnetOf(first.address, first.prefix)
   const known = parseAddress(ofNode ?? '')
   return known !== undefined && subnetOf(known, first.prefix).base === base ? ofNode : formatAddress(base + 1)
+}
+
+/** True also if that is unknown. */
+function isInSubnet(address: string, cidr: string): boolean {
+  const [own, other] = [parseInterface(address), parseInterface(cidr)]
+  if (own === undefined || other === undefined) return true
+  return subnetOf(own.address, other.prefix).base === subnetOf(other.address, other.prefix).base
 }
 
 function gibibytes(bytes: number): number {

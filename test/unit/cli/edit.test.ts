@@ -118,7 +118,13 @@ describe('config', () => {
     ['', 'sets a maintenance window'],
     ["  upgrades: { window: { from: '01:00', to: '02:00' } }\n", 'changes the maintenance window'],
   ])('set names a change to the maintenance window after %j', async (before, phrase) => {
-    const { out } = await repository(SPEC + before).run('config', 'set', 'home', 'upgrades.window', '{from: 2:00, to: 5:00}')
+    const { out } = await repository(SPEC + before).run(
+      'config',
+      'set',
+      'home',
+      'upgrades.window',
+      '{from: 2:00, to: 5:00}',
+    )
     expect(out).toContain(`home: ${phrase}, `)
   })
 

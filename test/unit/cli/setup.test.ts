@@ -267,7 +267,9 @@ test('setup and node add choose nodes with room, free ids and addresses, all of 
   expect(await place.problem([...proxmox(), '--first-address', '10.4.0.12/24'])).toMatchObject({
     what: expect.stringContaining('has 10.4.0.14'),
   })
-  expect(await place.setup(proxmox())).toMatchObject({ status: 0 })
+  const mistyped = await place.setup([...proxmox(), '--first-address', '10.5.0.11/24', '--gateway', '10.4.0.15'])
+  expect(mistyped.out).toContain('10.5.0.11/24 is outside the subnet of vmbr0')
+  expect(await place.setup(proxmox())).toMatchObject({ status: 0, out: expect.not.stringContaining('is outside') })
   const file = () => place.read('clusters/home/cluster.yaml')
   expect(file()).toContain('node: [pve1, pve2]\n')
 
@@ -489,6 +491,13 @@ test('setup imports a running cluster, keeps its .sops.yaml, and hides the polic
   expect(await place.problem([])).toMatchObject({ remedy: expect.stringContaining('--kubeconfig') })
   expect((await place.setup([...argv, '--json'])).json).toMatchObject([{ files: ['runner.yaml'] }])
   expect(kube.requests.filter((line) => !line.startsWith('GET '))).toEqual([])
+})
+
+test('setup reads a range of days and a window that ends at 24:00', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  await place.setup([...proxmox(), '--window', 'Fri-Mon 22:00-24:00'])
+  expect(place.read('clusters/home/cluster.yaml')).toContain("days: [fri, sat, sun, mon], from: '22:00', to: '00:00'")
 })
 
 test('setup turns on unattended updates for a maintenance window, and rejects one that it cannot read', async () => {

@@ -129,5 +129,7 @@ test('the key needs a window and backups, and leaves other specs as they are', (
   expect(parse('unattended: true', backup).problems).toMatchObject([{ code: 'spec.unattended' }])
   expect(parse(`unattended: true, ${window}`).problems).toMatchObject([{ code: 'spec.unattended' }])
   expect(parse(`unattended: true, ${window}`, backup).spec?.upgrades.unattended).toBe(true)
+  expect(parse('window: { from: 22:00, to: 24:00 }').spec?.upgrades.window).toMatchObject({ to: '00:00' })
+  expect(parse('window: { from: 24:00, to: 2:00 }').problems).toMatchObject([{ code: 'spec.invalid-value' }])
   expect(parse('unattended: false').spec?.upgrades).toStrictEqual({ parallel: 1, drainTimeoutSeconds: 600 })
 })

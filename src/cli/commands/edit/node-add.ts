@@ -141,7 +141,9 @@ async function vmFields(
     provider: like['provider'],
     node: options.node ?? (new Set(next.nodes).size === 1 ? next.nodes[0] : next.nodes),
     id: numeric(options.id) ?? (count === 1 ? next.id : `${next.id}..`),
-    address: options.address?.replace(/^[\d.]+$/, `$&/${last.prefixLength}`) ?? (count === 1 ? next.address : next.address?.replace('/', '../')),
+    address:
+      options.address?.replace(/^[\d.]+$/, `$&/${last.prefixLength}`) ??
+      (count === 1 ? next.address : next.address?.replace('/', '../')),
     cores: numeric(options.cores) ?? like['cores'],
     memory: options.memory ?? like['memory'],
     disk: options.disk ?? like['disk'],

@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { ageRecipient, cidr, dnsLabel, duration, durationSeconds, httpUrl, port, secretName } from '../notation.ts'
-import { cronSpelling, timeSpelling } from '../normalize/amounts.ts'
+import { cronSpelling, endTimeSpelling, timeSpelling } from '../normalize/amounts.ts'
 import { spelled, SWITCH } from '../normalize/spelling.ts'
 import { helmValues } from './values.ts'
 
@@ -171,7 +171,10 @@ export const upgrades = z
           .default(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'])
           .describe('The days on which the window opens.'),
         from: time.describe('The start time, in UTC.'),
-        to: time.describe('The end time, in UTC.'),
+        to: spelled(
+          time.describe('The end time, in UTC. Unless it is later than `from`, it is on the next day.'),
+          endTimeSpelling,
+        ),
       })
       .optional()
       .describe(

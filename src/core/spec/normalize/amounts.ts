@@ -81,6 +81,12 @@ export const timeSpelling = textSpelling(
   (hour, minute) => `${hour.padStart(2, '0')}:${minute}`,
 )
 
+/** An end time may also be `24:00`. */
+export const endTimeSpelling = textSpelling(
+  /^(?:([01]?[0-9]|2[0-3]):([0-5][0-9])|24:00)(?::00)?\s*(?:Z|UTC)?$/,
+  (hour, minute) => `${hour.padStart(2, '0')}:${minute.padStart(2, '0')}`,
+)
+
 const CRON_MACROS: Readonly<Record<string, string>> = {
   '@hourly': '0 * * * *',
   '@daily': '0 0 * * *',
