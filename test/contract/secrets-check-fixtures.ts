@@ -151,6 +151,11 @@ export const LEAKS: Readonly<Record<string, Fixture>> = {
   ),
   'a file named *.sops.* that no rule matches': leak('api.sops.env', `A=${CANARY}\n`),
   'a values file named *.sops.yaml of which the rule selects nothing': leak('values.sops.yaml', `a: ${CANARY}\n`),
+  "a Secret's data in a values file, under a rule for the whole directory": leak(
+    `${APPS}/values.yaml`,
+    `persistence: { secrets: { data: { a: ${CANARY} } } }\n`,
+    { ...WHOLE_DIRECTORY, [KUSTOMIZATION]: 'helmCharts: [{ name: bot, valuesFile: values.yaml }]\n' },
+  ),
   'a Secret under a rule for the whole directory': leak(`${APPS}/db.yaml`, SECRET, WHOLE_DIRECTORY),
   'a key that a rule for the whole directory selects': leak(`${APPS}/app.yaml`, release(`pin: ${CANARY}`), {
     '.sops.yaml': rules('clusters/home/apps/.*', ada.recipient, '^pin$'),
@@ -184,6 +189,13 @@ export const CORRECT: Readonly<Record<string, Fixture>> = {
     change: {
       [`${APPS}/kustomization.yaml`]: 'configMapGenerator: [{ name: bot, files: [settings.yaml] }]\n',
       [`${APPS}/settings.yaml`]: 'weather: { data: { city: Exampleton } }\n',
+    },
+  },
+  'a values file with a volume named data, under a rule for the whole directory': {
+    base: WHOLE_DIRECTORY,
+    change: {
+      [`${APPS}/kustomization.yaml`]: 'helmCharts: [{ name: bot, valuesFile: values.yaml }]\n',
+      [`${APPS}/values.yaml`]: 'persistence: { data: { size: 5Gi } }\n',
     },
   },
   'encrypted files with another suffix': {

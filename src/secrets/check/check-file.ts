@@ -171,8 +171,8 @@ function checkPlaintext(
   const references = context.references.get(file) ?? []
   const rename = rule === undefined && encryptedFileName(file) !== file ? { rename: encryptedFileName(file) } : {}
   const isMarked = isMarkedSecret(file, context)
-  const isConfigInput = references.length > 0 && references.every(({ role }) => role === 'config')
-  const unencrypted = isMarked && needsEncryption(text, options, rule, isConfigInput) ? auditFile(text, options) : []
+  const roles = references.map(({ role }) => role)
+  const unencrypted = isMarked && needsEncryption(text, options, rule, roles) ? auditFile(text, options) : []
   if (unencrypted.length > 0) return { problems: unencrypted }
   const input = references
     .filter(({ role }) => role === 'secret-env' || role === 'secret-file')

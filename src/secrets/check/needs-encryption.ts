@@ -9,8 +9,15 @@ import { get, type Mapping } from '../sops/tree.ts'
 import { isTemplate } from '../sops/unparsed-secret.ts'
 import { places } from '../sops/walk.ts'
 import { isNamedEncrypted } from './context.ts'
+import type { Reference } from './references.ts'
 
 const isUnderData = ({ path }: SecretValue): boolean => path.some((key) => key === 'data' || key === 'stringData')
+
+/** Charts often have a volume named `data`, but many also take the content of a Secret. */
+const isChartSetting = ({ path }: SecretValue): boolean =>
+  path.some((key) => key === 'persistence' || key === 'persistentVolume') &&
+  path.includes('data') &&
+  !path.some((key) => /secret|stringData/i.test(key))
 
 /**
  * True if a plaintext file at a secret path holds something that encryption is meant to hide. A creation rule often
@@ -20,10 +27,12 @@ export function needsEncryption(
   text: string,
   options: AuditOptions,
   rule: CreationRule | undefined,
-  isConfigInput: boolean,
+  roles: readonly Reference['role'][],
 ): boolean {
   const { file, format, effort } = options
   const isNamed = isNamedEncrypted(file) || /\.enc(?:rypted)?(?:\.\w+)?$/.test(file)
+  const isInput = roles.length > 0 && roles.every((role) => role === 'config' || role === 'values')
+  const isSetting = roles.includes('values') ? isChartSetting : isUnderData
   const selectsKeys = rule?.selection?.rule.startsWith('encrypted_') === true
   const coversDirectory = !isNamed && rule?.matches(childPath(directoryOf(file), 'deployment.yaml')) === true
   const isWholeFileSecret = (): boolean => !(coversDirectory && selectsKeys) && isExposed({ path: [], value: text })
@@ -42,10 +51,10 @@ export function needsEncryption(
     const kind = node?.kind === 'str' ? node.value : undefined
     const isSecret = kind === 'Secret' || kind === 'SopsSecret'
     if (kind === undefined || (isNamed && !isSecret)) {
-      // An app's own settings may have a key named `data` too, and are read by a configMapGenerator that cannot decrypt them.
-      if (isConfigInput && coversDirectory && selectsKeys)
+      // An app's own settings may have a key named `data` too, and are read by a configMapGenerator or Helm, which cannot decrypt them.
+      if (isInput && coversDirectory && selectsKeys)
         return exposedValues(selected(document, rule?.selection ?? DEFAULT_SELECTION)).some(
-          (value) => !isUnderData(value),
+          (value) => !isSetting(value),
         )
       const values = selected(document, rule?.selection ?? DEFAULT_SELECTION)
       const all = values.length === 0 && !coversDirectory ? selected(document, DEFAULT_SELECTION) : values
