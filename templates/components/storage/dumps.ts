@@ -127,7 +127,8 @@ function cronJob(database: DumpedDatabase): KubeObject {
       successfulJobsHistoryLimit: 1,
       jobTemplate: {
         spec: {
-          backoffLimit: 3,
+          // The retries span ten minutes, which outlasts a restart of the database or its node.
+          backoffLimit: 6,
           activeDeadlineSeconds: DUMP_DEADLINE_SECONDS,
           template: { metadata: { labels: NOT_IN_VELERO }, spec: podSpec([client(database, 'dump')], upload) },
         },
