@@ -1,6 +1,7 @@
 import type { KubeObject } from '../../src/core/model/component.ts'
 import { conditionOf, isRecord } from '../../src/core/model/conditions.ts'
 import { Problem } from '../../src/core/model/problem.ts'
+import { count } from '../../src/core/report/plan-summary.ts'
 import type { Action } from '../executor/action.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import type { Lan } from '../lan/lan.ts'
@@ -53,7 +54,7 @@ export const drainNode: Action<'drain-node', Lan> = {
       }
       const reason =
         blocked.length === 0
-          ? `evicting ${pods.length} pods`
+          ? `evicting ${count(pods.length, 'pod')}`
           : `waiting for the PodDisruptionBudget of ${blocked.slice(0, 5).join(', ')}`
       const remaining = blocked.length > 0 ? blocked : pods.map(nameOf)
       return pending(reason, {
