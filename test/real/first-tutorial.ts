@@ -26,6 +26,8 @@ export const REPOSITORY = '/repos/ada/homelab'
 export const WAIT = { timeout: 10 * 60_000, interval: 1_000 }
 /** Speeds up only the hypervisor's own tasks. The machines run in real time. */
 const HYPERVISOR_SPEED = 60
+/** On a busy machine, the upgrade of four nodes takes about ten minutes. */
+const RUN_TIMEOUT_MS = 20 * 60_000
 const UP = '\u001B[A'
 
 /**
@@ -78,13 +80,13 @@ export async function followFirstTutorial(options: FluxSiteOptions, variables: N
   }
   const kubectl = (args: string) =>
     machines.container('cp-1').run(`kubectl --kubeconfig /etc/kubernetes/admin.conf ${args}`)
-  const comment = (pull: number, pattern: RegExp) =>
+  const comment = (pull: number, pattern: RegExp, timeout = WAIT.timeout) =>
     vi.waitFor(async () => {
       const comments = await api<{ body: string }[]>('GET', `${REPOSITORY}/issues/${pull}/comments`)
       const found = comments.find(({ body }) => pattern.test(body))
       if (found === undefined) throw new Error(`no comment matches ${pattern}: ${JSON.stringify(comments)}`)
       return found.body
-    }, WAIT)
+    }, { ...WAIT, timeout })
   /**
    * Opens a pull request for a pushed branch, and merges it once its plan has passed the check.
    * @param bundlePath - A path that Slipway's own commit adds to the branch.
@@ -101,7 +103,7 @@ export async function followFirstTutorial(options: FluxSiteOptions, variables: N
   }
   /** Waits until the run of a merged pull request has succeeded, and returns its comment. */
   const finishRun = async (pull: number): Promise<string> => {
-    const run = await comment(pull, /### `home`: (done|failed|refused)/)
+    const run = await comment(pull, /### `home`: (done|failed|refused)/, RUN_TIMEOUT_MS)
     console.log(run)
     expect(run).toContain('### `home`: done')
     return run
