@@ -81,12 +81,15 @@ export async function followFirstTutorial(options: FluxSiteOptions, variables: N
   const kubectl = (args: string) =>
     machines.container('cp-1').run(`kubectl --kubeconfig /etc/kubernetes/admin.conf ${args}`)
   const comment = (pull: number, pattern: RegExp, timeout = WAIT.timeout) =>
-    vi.waitFor(async () => {
-      const comments = await api<{ body: string }[]>('GET', `${REPOSITORY}/issues/${pull}/comments`)
-      const found = comments.find(({ body }) => pattern.test(body))
-      if (found === undefined) throw new Error(`no comment matches ${pattern}: ${JSON.stringify(comments)}`)
-      return found.body
-    }, { ...WAIT, timeout })
+    vi.waitFor(
+      async () => {
+        const comments = await api<{ body: string }[]>('GET', `${REPOSITORY}/issues/${pull}/comments`)
+        const found = comments.find(({ body }) => pattern.test(body))
+        if (found === undefined) throw new Error(`no comment matches ${pattern}: ${JSON.stringify(comments)}`)
+        return found.body
+      },
+      { ...WAIT, timeout },
+    )
   /**
    * Opens a pull request for a pushed branch, and merges it once its plan has passed the check.
    * @param bundlePath - A path that Slipway's own commit adds to the branch.
