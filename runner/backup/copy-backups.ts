@@ -106,7 +106,7 @@ async function bucketKey(lan: Lan, { secret }: BackupBucket): Promise<BucketKey>
   throw new Problem({
     code: 'backup.no-bucket-key',
     what: `the cluster has no Secret ${NAMESPACE}/${secret} with ${FIELDS.accessKey} and ${FIELDS.secretKey}`,
-    remedy: "Add the Secret, encrypted with SOPS, to the cluster's manifests. The GitOps engine then applies it.",
+    remedy: `Run \`slipway secrets new ${lan.spec.name} ${secret} --namespace ${NAMESPACE} --ask ${FIELDS.accessKey},${FIELDS.secretKey}\` and merge the result. The GitOps engine then applies it.`,
     retry: 'later',
   })
 }

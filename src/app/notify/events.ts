@@ -72,7 +72,7 @@ export function backupEvent(cluster: string, backup: BackupState): Event | undef
     type: 'backup.overdue',
     occurrence: backup.overdue ? `taken ${backup.newest}` : `uploaded ${backup.copied}`,
     title: `${cluster}: a backup is overdue`,
-    text: `${sentence(describeBackup(backup))}\nRun \`slipway backup now ${cluster}\` on the runner to see the cause.`,
+    text: `${sentence(describeBackup(backup))}\nRun \`slipway backup now ${cluster}\` on the runner to try again and see any error.`,
   }
 }
 

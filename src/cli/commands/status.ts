@@ -1,5 +1,6 @@
 import {
   backupState,
+  backupRemedy,
   describeBackup,
   describeDump,
   dumpStates,
@@ -207,9 +208,8 @@ function statusText({
 }
 
 function backupLine(state: BackupState, cluster: string): string {
-  if (state.uncopied) return `! ${describeBackup(state)}\n  → to see the error, run: slipway backup now ${cluster}\n`
-  if (!state.overdue) return `  ${describeBackup(state)}\n`
-  return `! ${describeBackup(state)}\n  → check that the runner is running, or take a backup now: slipway backup now ${cluster}\n`
+  const remedy = backupRemedy(state, cluster)
+  return remedy === undefined ? `  ${describeBackup(state)}\n` : `! ${describeBackup(state)}\n  → ${remedy}\n`
 }
 
 function dumpLines(facts: Facts): string {

@@ -8,7 +8,7 @@ const GRACE_MS = 3_600_000
 export interface BackupState {
   /** The latest complete backup, if any. */
   readonly newest?: Instant
-  /** When the latest backup was scheduled. */
+  /** When the latest backup was scheduled or, if one is overdue or not uploaded, when that one was. */
   readonly due: Instant
   readonly overdue: boolean
   /** The backup exists on the runner, but the S3 bucket has none since `due`. */
@@ -28,19 +28,29 @@ interface BackupSchedule {
  * cluster or turns backups on, so it is not due before that.
  */
 export function backupState(spec: BackupSchedule, facts: Facts, lastRun?: Instant): BackupState | undefined {
-  const scheduled =
-    spec.backup === undefined ? undefined : lastTime(spec.backup.etcd.schedule, Date.parse(facts.takenAt))
-  if (scheduled === undefined || facts.kubernetes === undefined) return undefined
+  if (spec.backup === undefined || facts.kubernetes === undefined) return undefined
+  const { schedule, s3 } = spec.backup.etcd
+  const now = Date.parse(facts.takenAt)
   const newest = facts.backup?.newest?.takenAt
-  const due = newest === undefined && lastRun !== undefined ? Math.max(scheduled, Date.parse(lastRun)) : scheduled
   const copied = facts.backup?.copied
-  const late = Date.parse(facts.takenAt) - due > GRACE_MS
-  const isMissing = (latest: Instant | undefined): boolean => late && (latest === undefined || Date.parse(latest) < due)
+  const dueBy = (time: number): number | undefined => {
+    const scheduled = lastTime(schedule, time)
+    const awaitsFirst = scheduled !== undefined && newest === undefined && lastRun !== undefined
+    return awaitsFirst ? Math.max(scheduled, Date.parse(lastRun)) : scheduled
+  }
+  const latestDue = dueBy(now)
+  if (latestDue === undefined) return undefined
+  // With an hourly schedule, the latest scheduled time is always within its grace period.
+  const required = dueBy(now - GRACE_MS - 1) ?? latestDue
+  const isMissing = (latest: Instant | undefined): boolean =>
+    now - required > GRACE_MS && (latest === undefined || Date.parse(latest) < required)
+  const overdue = isMissing(newest)
+  const uncopied = s3 !== undefined && !overdue && isMissing(copied)
   return {
     ...(newest === undefined ? {} : { newest }),
-    due: new Date(due).toISOString(),
-    overdue: isMissing(newest),
-    uncopied: spec.backup?.etcd.s3 !== undefined && !isMissing(newest) && isMissing(copied),
+    due: new Date(overdue || uncopied ? required : latestDue).toISOString(),
+    overdue,
+    uncopied,
     ...(copied === undefined ? {} : { copied }),
   }
 }
@@ -81,6 +91,16 @@ export function describeBackup(state: BackupState): string {
   if (uncopied)
     return `${last}, not uploaded: ${copied === undefined ? 'the bucket has no backup' : `the latest in the bucket is from ${formatMinute(copied)}`}`
   return overdue ? `${last}, overdue since ${formatMinute(due)}` : last
+}
+
+/** What to do about a backup that is overdue or not uploaded. */
+export function backupRemedy({ overdue, uncopied, copied }: BackupState, cluster: string): string | undefined {
+  const command = `slipway backup now ${cluster}`
+  if (overdue) return `check that the runner is running, or take a backup now: ${command}`
+  if (!uncopied) return undefined
+  // The first backup of a new cluster is taken before the bucket's Secret can be encrypted for it.
+  const first = copied === undefined ? "once the bucket's Secret is merged, " : ''
+  return `${first}upload it or see why that fails: ${command}`
 }
 
 /** `2026-11-21 12:00:31 UTC` */

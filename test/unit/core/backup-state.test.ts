@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { backupState, describeBackup, isBackupDue } from '../../../src/core/model/backup-state.ts'
+import { backupRemedy, backupState, describeBackup, isBackupDue } from '../../../src/core/model/backup-state.ts'
 import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { reportPlan } from '../../../src/core/report/plan.ts'
 import { homeSpec, planOf } from './plan-spec.ts'
@@ -35,6 +35,22 @@ test('a backup is overdue an hour after its scheduled time', () => {
   expect(words('2026-11-21T13:30:00.000Z')).toEqual([true, 'no backup yet, overdue since 2026-11-21 12:00 UTC'])
 })
 
+test('a missed backup is overdue even if the next one was scheduled less than an hour ago', () => {
+  const overdue = (schedule: string, newest: string) =>
+    backupState({ backup: { etcd: { schedule } } }, facts('2026-11-21T12:30:00.000Z', newest))?.overdue
+  expect(overdue('0 * * * *', '2026-11-02T12:00:10.000Z')).toBe(true)
+  expect(overdue('0 * * * *', '2026-11-21T11:00:10.000Z')).toBe(false)
+  expect(overdue('0 */12 * * *', '2026-11-20T12:00:10.000Z')).toBe(true)
+})
+
+test('an hourly backup that is never uploaded is reported', () => {
+  const backup = { etcd: { schedule: '0 * * * *', s3: {} } }
+  expect(backupState({ backup }, facts('2026-11-21T12:30:00.000Z', '2026-11-21T12:00:10.000Z'))).toMatchObject({
+    overdue: false,
+    uncopied: true,
+  })
+})
+
 test('reports a backup that exists on the runner but was not uploaded', () => {
   const s3 = { endpoint: 'https://s3.example.org', bucket: 'home-etcd', secret: 'etcd-s3' }
   const summarize = (newest: string, copied?: string) => {
@@ -53,6 +69,13 @@ test('reports a backup that exists on the runner but was not uploaded', () => {
     `${last}, not uploaded: the latest in the bucket is from 2026-11-02 12:00 UTC`,
   ])
   expect(summarize('2026-11-21T00:00:10.000Z').slice(0, 2)).toEqual([true, false])
+})
+
+test("the remedy for an empty bucket names its Secret, which a new cluster's first backup precedes", () => {
+  const state = { due: '2026-11-21T12:00:00.000Z', overdue: false, uncopied: true }
+  expect(backupRemedy(state, 'home')).toMatch(/Secret.*slipway backup now home$/)
+  expect(backupRemedy({ ...state, copied: '2026-11-02T12:00:10.000Z' }, 'home')).not.toContain('Secret')
+  expect(backupRemedy({ ...state, uncopied: false }, 'home')).toBeUndefined()
 })
 
 test('reports nothing for a cluster that does not exist or has no backup schedule', () => {
