@@ -10,7 +10,7 @@ export interface PodSummary {
   readonly name: string
   /** As in `kubectl get pods`: `Running`, `CrashLoopBackOff`, `Init:0/2`. */
   readonly status: string
-  /** The pod is ready or has completed. */
+  /** The pod is ready, has completed, or is a Job's failed attempt that a successful one has followed. */
   readonly healthy: boolean
   readonly ready: number
   readonly containers: number
@@ -28,7 +28,31 @@ export interface PodSummary {
 export async function listPods(kube: KubeApi, namespace?: string): Promise<readonly PodSummary[]> {
   const pods = await kube.list('v1', 'Pod', namespace === undefined ? {} : { namespace })
   if (namespace !== undefined && pods.length === 0) await assertNamespace(kube, namespace)
-  return pods.map(summarize).toSorted((a, b) => a.namespace.localeCompare(b.namespace) || a.name.localeCompare(b.name))
+  const superseded = supersededAttempts(pods)
+  return pods
+    .map((pod) => ({ ...summarize(pod), ...(superseded.has(pod) && { healthy: true }) }))
+    .toSorted((a, b) => a.namespace.localeCompare(b.namespace) || a.name.localeCompare(b.name))
+}
+
+/** What a CronJob (the scheduled minute) or `slipway dumps now` appends to the CronJob's name to name a Job. */
+const RUN_SUFFIX = /-(?:\d{8}|manual-[a-z0-9]+)$/
+
+/**
+ * Kubernetes keeps a Job's failed pods after a retry has succeeded, and a CronJob's last failed Job until another fails.
+ * A CronJob's Jobs are matched by name, because the role for reading status may not list Jobs.
+ */
+function supersededAttempts(pods: readonly KubeObject[]): ReadonlySet<KubeObject> {
+  const attempts = pods.flatMap((pod) => {
+    const job = records(valueAt(pod, 'metadata', 'ownerReferences')).find(({ kind }) => kind === 'Job')
+    if (job === undefined) return []
+    const index = text(valueAt(pod, 'metadata', 'annotations', 'batch.kubernetes.io/job-completion-index'))
+    const task = [pod.metadata.namespace, text(job['name']).replace(RUN_SUFFIX, ''), index].join('/')
+    return [{ pod, task, phase: statusOf(pod)['phase'], at: text(valueAt(pod, 'metadata', 'creationTimestamp')) }]
+  })
+  const successes = attempts.filter(({ phase }) => phase === 'Succeeded').toSorted((a, b) => a.at.localeCompare(b.at))
+  const lastSuccess = new Map(successes.map(({ task, at }) => [task, at]))
+  const superseded = attempts.filter(({ task, phase, at }) => phase === 'Failed' && at < (lastSuccess.get(task) ?? ''))
+  return new Set(superseded.map(({ pod }) => pod))
 }
 
 async function assertNamespace(kube: KubeApi, name: string): Promise<void> {

@@ -68,6 +68,35 @@ test.each([
   ])
 })
 
+const attempt = (job: string, minute: number, phase: string, namespace = 'db', annotations = {}): KubeObject => {
+  const metadata = {
+    namespace,
+    name: `${job}-${minute}`,
+    annotations,
+    creationTimestamp: `2027-01-01T00:0${minute}:00Z`,
+    ownerReferences: [{ kind: 'Job', name: job }],
+  }
+  return object('Pod', namespace, '', { metadata, status: { phase } })
+}
+
+test.each([
+  ['a retry has succeeded', true, attempt('dump-29971601', 2, 'Succeeded')],
+  ["the CronJob's next Job has succeeded", true, attempt('dump-29973041', 2, 'Succeeded')],
+  ['a manual run has succeeded', true, attempt('dump-manual-my4j3d6v', 2, 'Succeeded')],
+  ['a retry is running', false, attempt('dump-29971601', 2, 'Running')],
+  ['only an earlier Job has succeeded', false, attempt('dump-29970161', 0, 'Succeeded')],
+  ['another CronJob has succeeded', false, attempt('other-29971601', 2, 'Succeeded')],
+  ['a Job in another namespace has succeeded', false, attempt('dump-29971601', 2, 'Succeeded', 'other')],
+  [
+    'another index has succeeded',
+    false,
+    attempt('dump-29971601', 2, 'Succeeded', 'db', { 'batch.kubernetes.io/job-completion-index': '1' }),
+  ],
+])('if %s, the failed pod of a Job has healthy: %s', async (_, healthy, other) => {
+  const pods = await listPods(kubeWith(attempt('dump-29971601', 1, 'Failed'), other))
+  expect(pods.find(({ status }) => status === 'Failed')).toMatchObject({ healthy })
+})
+
 const failing = (name: string, message: string): KubeObject =>
   object('Kustomization', 'flux-system', name, {
     spec: { decryption: {}, sourceRef: { kind: 'GitRepository', name: flux.watched(spec)[0]!.name } },
