@@ -42,6 +42,7 @@ import { versionAdvisory } from './shared/chart.ts'
 import type { ComponentDefinition } from './shared/definition.ts'
 import { validateComponents } from './shared/validate.ts'
 import { sopsOperator } from './sops-operator.ts'
+import { bucketAdvisories } from './storage/buckets.ts'
 import { checkDumps, postgresqlDumps } from './storage/dumps.ts'
 import { longhorn } from './storage/longhorn.ts'
 import { snapshots } from './storage/snapshots.ts'
@@ -137,6 +138,7 @@ export function advisoriesOf(spec: ClusterSpec, components: readonly Component[]
     ...versionAdvisories(spec),
     ...own,
     ...importedAdvisories(spec, DEFINITIONS),
+    ...bucketAdvisories(spec),
     ...veleroAdvisories(spec),
     ...dnsAdvisories(spec, hostNamesOf(spec)),
   ]

@@ -135,7 +135,7 @@ function schemaProblems({ issue, path }: FlatIssue, source: SourceText): readonl
             ? 'Add a space after the colon.'
             : suggestion !== undefined
               ? `Rename it to "${suggestion}".`
-              : `Remove it. Valid fields: ${known.join(', ')}.`,
+              : (MISPLACED.get([...path, key].join('.')) ?? `Remove it. Valid fields: ${known.join(', ')}.`),
           retry: 'never',
         },
         'key',
@@ -337,3 +337,12 @@ function describe(value: unknown): string {
 function clip(text: string): string {
   return text.length <= MAX_QUOTE ? text : `${text.slice(0, MAX_QUOTE)}…`
 }
+
+const REGION_BESIDE_S3 = 'Move `region` up one level, beside `s3`.'
+
+/** Remedies for settings that exist in another place, and that the user must not simply remove. */
+const MISPLACED: ReadonlyMap<string, string> = new Map([
+  ['spec.backup.etcd.s3.region', "Remove it, and put the region in the key `etcd-s3-region` of the bucket's Secret."],
+  ['spec.backup.volumes.s3.region', REGION_BESIDE_S3],
+  ['spec.backup.postgresql.s3.region', REGION_BESIDE_S3],
+])

@@ -20,6 +20,8 @@ const CHART_DIRECTORY = /(?:^|-)(?:charts?|helm)$/
 
 /** Engines append the chart's name to the path, while `helm install` and OCIRepository take the whole path. */
 function checkRegistry(release: string, { repository, chart }: UserChart): Advisory | undefined {
+  if (/^oci:\/\/https?:\/\//.test(repository))
+    return { code, what: 'has two schemes', remedy: 'Keep `oci://` for a registry, or the other for a Helm repository' }
   const path = repository.split('/').slice(3)
   const [last = '', parent = ''] = path.toReversed()
   const [name = '', tag] = last.split(/[:@]/)
@@ -29,6 +31,9 @@ function checkRegistry(release: string, { repository, chart }: UserChart): Advis
       what: 'ends with a tag or a digest',
       remedy: `Remove \`/${last}\` from it, and set \`chart: ${name}\` and \`version\``,
     }
+  // Only a warning, because a mirror may replace the path.
+  if (/[A-Z]/.test(path.join('/')))
+    return { what: 'has capital letters, which an OCI path cannot have', remedy: 'Write the path in lower case' }
   const endsWithChart = name === (chart ?? release)
   const endsWithOtherChart =
     chart === undefined && name !== '' && CHART_DIRECTORY.test(parent) && !CHART_DIRECTORY.test(name)
@@ -40,13 +45,17 @@ function checkRegistry(release: string, { repository, chart }: UserChart): Advis
   }
 }
 
+const KNOWN_REGISTRY = /^https?:\/\/(?:ghcr\.io|(?:registry-1\.)?docker\.io|quay\.io|registry\.k8s\.io|public\.ecr\.aws)\//
+
 /** Engines append `/index.yaml` to the URL. */
 function checkIndex({ repository }: UserChart): Advisory | undefined {
   if (repository.endsWith('/index.yaml'))
     return { code, what: 'names the index file', remedy: 'Remove `/index.yaml` from it' }
   const remedy = 'Use the URL that the chart gives for `helm repo add`'
   if (/\.(?:tgz|tar\.gz)$/.test(repository)) return { code, what: 'names a chart archive', remedy }
-  const isPage = /^https?:\/\/(?:artifacthub\.io\/packages\/|github\.com\/[^/]+\/[^/]+(?:\/?$|\/tree\/))/.test(
+  if (KNOWN_REGISTRY.test(repository))
+    return { what: 'is an OCI registry, which has no `index.yaml`', remedy: 'Start it with `oci://`' }
+  const isPage = /^https?:\/\/(?:artifacthub\.io\/packages\/|github\.com\/[^/]+\/[^/]+(?:\/?$|\/(?:tree|blob)\/))/.test(
     repository,
   )
   // Only a warning, because a mirror may serve an index for it.

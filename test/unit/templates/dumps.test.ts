@@ -109,3 +109,42 @@ test.each([
   const facts = { ...noFacts('home'), takenAt: `${now}:00.000Z`, kubernetes } as Facts
   expect(dumpStates(facts)).toMatchObject([{ component: 'postgresql', overdue }])
 })
+
+const bucketAdvisories = (kind: string, change: object) =>
+  blueprint(built({ [`backup.${kind}.s3`]: { ...s3, ...change } }).spec).advisories?.filter(
+    ({ path }) => path?.[3] === 's3',
+  )
+
+test.each(['etcd', 'volumes', 'postgresql'])('backup.%s reports a bucket that cannot exist', (kind) => {
+  for (const bucket of ['s3://backups', 'my backups'])
+    expect(bucketAdvisories(kind, { bucket })).toMatchObject([
+      { code: 'spec.bucket-name', path: ['spec', 'backup', kind, 's3', 'bucket'] },
+    ])
+})
+
+test.each([
+  ['postgresql', 'https://s3.example.org/backups/', 'names the bucket'],
+  ['etcd', 'https://backups.s3.eu-central-1.amazonaws.com', 'names the bucket'],
+  ['postgresql', 'http://localhost:9000', 'the pod itself'],
+  ['volumes', 'http://127.0.0.1:9000', 'the pod itself'],
+])('backup.%s warns about the endpoint %s', (kind, endpoint, note) => {
+  expect(bucketAdvisories(kind, { endpoint })).toEqual([
+    { what: expect.stringContaining(note), remedy: expect.any(String), path: expect.any(Array) },
+  ])
+})
+
+test.each([
+  ['etcd', 'http://localhost:9000'],
+  ['postgresql', 'https://backups.example.org'],
+])('backup.%s accepts the endpoint %s', (kind, endpoint) => {
+  expect(bucketAdvisories(kind, { endpoint })).toEqual([])
+})
+
+test.each([
+  ['postgresql', 'beside `s3`'],
+  ['etcd', 'etcd-s3-region'],
+])('says where the region of backup.%s belongs', (kind, remedy) => {
+  expect(parsed({ [`backup.${kind}.s3`]: { ...s3, region: 'eu-central-1' } }).problems).toMatchObject([
+    { code: 'spec.unknown-field', remedy: expect.stringContaining(remedy) },
+  ])
+})

@@ -163,6 +163,9 @@ charts:
     ['oci://r.example/charts/wiki', 'would pull `charts/wiki/wiki`. Remove `/wiki` from it.'],
     ['oci://r.example/charts/docs', 'set `chart: docs`'],
     ['https://github.com/example/charts', 'web page'],
+    ['https://github.com/example/charts/blob/main/wiki', 'web page'],
+    ['https://ghcr.io/example/charts', 'Start it with `oci://`'],
+    ['oci://ghcr.io/Example/charts', 'lower case'],
     ['https://artifacthub.io/packages/helm/example/wiki', 'web page'],
   ])('warns about the repository %s, and leaves it as written', (repository, note) => {
     expect(plan(wiki(repository)).plan?.notes).toContainEqual(expect.stringContaining(note))
@@ -172,6 +175,7 @@ charts:
   test.each([
     'oci://r.example/charts/wiki:1.0.0',
     'oci://r.example/charts/wiki@sha256:00',
+    'oci://https://r.example/charts',
     'https://c.example/index.yaml',
     'https://c.example/wiki-1.0.0.tgz',
   ])('a new cluster cannot have the repository %s', (repository) => {
