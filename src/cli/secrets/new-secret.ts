@@ -283,8 +283,10 @@ async function pipedValues(
   requested: readonly PlacedCredential[],
   terminal: Call<NewFlags>['terminal'],
 ): Promise<Readonly<Record<string, string>>> {
-  if (!requested.some(({ keys }) => keys.some(({ from }) => from === 'asked'))) return {}
-  const form = 'Pipe in a JSON object with a string for each key, such as { "password": "…" }.'
+  const asked = new Set(requested.flatMap(({ keys }) => keys.filter(({ from }) => from === 'asked').map(({ name }) => name)))
+  if (asked.size === 0) return {}
+  const fields = [...asked].map((name) => `${JSON.stringify(name)}: "…"`).join(', ')
+  const form = `Run the command in a terminal to be prompted, or pipe in { ${fields} }.`
   let data: unknown
   try {
     data = JSON.parse(await terminal.input())

@@ -44,3 +44,11 @@ test.each(['a-proxmox-cilium', 'b-k3s-gpu-lab', 'c-kubespray-hosts', 'd-k3s-tail
     expect(listed('apps')).toEqual(bucket === undefined ? [] : [`kube-system-${bucket}.sops.yaml`])
   },
 )
+
+test('without a terminal, `secrets new` names the keys to pipe in', async () => {
+  using repository = temporaryRepository('git@github.com:example/home.git')
+  cpSync(join(ROOT, 'examples/a-proxmox-cilium'), repository.folder, { recursive: true })
+  const { status, out, err } = await slipway(repository.folder, ['secrets', 'new', 'a-proxmox-cilium'])
+  expect(status).toBe(1)
+  expect(out + err).toContain('pipe in { "userID": "…", "userKey": "…" }')
+})
