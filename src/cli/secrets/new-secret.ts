@@ -283,7 +283,9 @@ async function pipedValues(
   requested: readonly PlacedCredential[],
   terminal: Call<NewFlags>['terminal'],
 ): Promise<Readonly<Record<string, string>>> {
-  const asked = new Set(requested.flatMap(({ keys }) => keys.filter(({ from }) => from === 'asked').map(({ name }) => name)))
+  const asked = new Set(
+    requested.flatMap(({ keys }) => keys.filter(({ from }) => from === 'asked').map(({ name }) => name)),
+  )
   if (asked.size === 0) return {}
   const fields = [...asked].map((name) => `${JSON.stringify(name)}: "…"`).join(', ')
   const form = `Run the command in a terminal to be prompted, or pipe in { ${fields} }.`

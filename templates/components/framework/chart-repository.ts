@@ -45,7 +45,8 @@ function checkRegistry(release: string, { repository, chart }: UserChart): Advis
   }
 }
 
-const KNOWN_REGISTRY = /^https?:\/\/(?:ghcr\.io|(?:registry-1\.)?docker\.io|quay\.io|registry\.k8s\.io|public\.ecr\.aws)\//
+const KNOWN_REGISTRY =
+  /^https?:\/\/(?:ghcr\.io|(?:registry-1\.)?docker\.io|quay\.io|registry\.k8s\.io|public\.ecr\.aws)\//
 
 /** Engines append `/index.yaml` to the URL. */
 function checkIndex({ repository }: UserChart): Advisory | undefined {

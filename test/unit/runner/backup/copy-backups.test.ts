@@ -65,7 +65,9 @@ afterAll(async () => {
 test("copies nothing without the bucket's Secret, and keeps the backup on the runner", async () => {
   const record = await backupCluster(site.lan, 'by hand')
   await expect(copyBackups(site.lan, tell)).rejects.toMatchObject({
- code: 'backup.no-bucket-key', remedy: expect.stringContaining('slipway secrets new home etcd-s3 --namespace kube-system --ask') })
+    code: 'backup.no-bucket-key',
+    remedy: expect.stringContaining('slipway secrets new home etcd-s3 --namespace kube-system --ask'),
+  })
   expect(site.lan.backups.list()).toEqual([record])
   expect(objects.size).toBe(0)
 })
