@@ -24,7 +24,7 @@ const NEEDED: Readonly<Record<EngineName, readonly GitopsProgram[]>> = {
 export async function engineArtifacts(
   engine: EngineName,
   folder: string,
-): Promise<{ readonly missing: string } | Omit<EngineEnvironmentOptions, 'gitops'>> {
+): Promise<{ readonly missing: string } | Omit<EngineEnvironmentOptions, 'gitops' | 'contents'>> {
   if (engine === 'argocd' && !existsSync('/usr/bin/redis-server')) return { missing: 'needs the package redis-server' }
   const api = { kubernetes: kubernetes('1.36.3'), etcd: etcd('3.6.8') }
   const programs = NEEDED[engine].map((name) => gitopsProgram(name))
@@ -57,6 +57,7 @@ export async function engineArtifacts(
       return {
         ...common,
         versions: `Argo CD ${ARGOCD_VERSION} in place of 3.4.4`,
+        helm: tools.helm,
         files: new Map([['/argoproj/argo-cd/v3.4.4/manifests/install.yaml', await argocdManifests()]]),
         mirrors: { manifests: 'https://raw.githubusercontent.com' },
         images: await argocdImages(folder, tools),

@@ -9,6 +9,7 @@ import { openProcessNode, type LocalImage, type ProcessNode } from '../../lab/co
 import { openNetwork } from '../../lab/network.ts'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { actions } from '../../runner/workflows/actions.ts'
+import { requestReconcile } from '../../runner/cluster/gitops/request-reconcile.ts'
 import { readRunnerConfig } from '../../runner/config.ts'
 import type { ActionContext } from '../../runner/executor/action.ts'
 import { gatherFacts } from '../../runner/facts/gather.ts'
@@ -32,7 +33,7 @@ import type { RecordedKey } from '../../src/core/rotation/deploy-key.ts'
 import { githubForge } from '../../src/forge/github/index.ts'
 import type { DeployKey, RepoInfo } from '../../src/ports/forge.ts'
 import { sshFingerprint } from '../../src/secrets/ssh-key.ts'
-import { GREETER, METALLB } from './small-chart.ts'
+import { GREETER, METALLB, SOPS_OPERATOR, SOPS_OPERATOR_CHART, STORE } from './small-chart.ts'
 import { builtSpec } from '../../src/core/spec/built-spec.ts'
 
 export const REPO = 'jane/homelab'
@@ -43,9 +44,14 @@ const STEP_MS = 300_000
 /** Fewer than the runner uses. */
 const ATTEMPTS = 3
 
+/** Lines of a spec, indented by two spaces, given the URL of the mirror. */
+export type Contents = (mirror: string) => string
+
 export interface EngineEnvironmentOptions {
   /** `gitops:` of the spec, as YAML in one line. */
   readonly gitops: string
+  /** `components:` and `charts:` of the spec. */
+  readonly contents: Contents
   /** The versions under test, for the log. */
   readonly versions: string
   /** The API server's binaries. */
@@ -83,6 +89,8 @@ export interface EngineEnvironment extends AsyncDisposable {
   }
   /** Runs the steps that install and configure the engine, with the runner's own actions. */
   bringEngine(): Promise<readonly string[]>
+  /** Pushes the bundle of a spec with other contents, along with `files`, and runs those steps for it. */
+  merge(contents: Contents, files?: Readonly<Record<string, string | null>>): Promise<void>
   run<K extends StepKind>(step: Step<K>, given?: Partial<ActionContext> & { readonly lan?: Lan }): Promise<void>
   plan(facts: Facts): readonly PlannedStep[]
   facts(): Promise<Facts>
@@ -127,7 +135,7 @@ export async function engineEnvironment(options: EngineEnvironmentOptions): Prom
       apiUrl: credentials.apiUrl,
     })
     const repo = (await client.repositories()).find(({ fullName }) => fullName === REPO)!
-    const mirror = parts.use(await fileServer(new Map([...options.files, ...METALLB, ...GREETER]), network.gateway))
+    const mirror = parts.use(await fileServer(new Map([...options.files, ...METALLB, ...GREETER, ...STORE, ...SOPS_OPERATOR]), network.gateway))
     const api = parts.use(
       await openLocalApi(network.gateway, join(work, 'api'), {
         etcd: join(options.etcd, 'etcd'),
@@ -136,7 +144,8 @@ export async function engineEnvironment(options: EngineEnvironmentOptions): Prom
       }),
     )
     const specText = specTextOf(options, mirror.url, api)
-    const spec = specOf(specText, { sshUrl: await forge.sshUrl(REPO), branch: 'main', knownHosts: [forge.knownHosts] })
+    const repository = { sshUrl: await forge.sshUrl(REPO), branch: 'main', knownHosts: [forge.knownHosts] }
+    const spec = specOf(specText, repository)
     mkdirSync(join(work, 'node'))
     const node = parts.use(
       await openProcessNode({
@@ -183,11 +192,19 @@ export async function engineEnvironment(options: EngineEnvironmentOptions): Prom
       const after = await action.check(step, on, given)
       if (after !== 'done') throw new Error(`${step.kind} was applied and is still ${JSON.stringify(after)}`)
     }
-    const planned = (facts: Facts): readonly PlannedStep[] => {
-      const { plan, problems } = planCluster(spec, print, facts)
-      if (plan === undefined) throw new Error(problems.map(({ what }) => what).join('\n'))
-      return plan.steps
+    async function runGitopsSteps(desired: BuiltSpec, on: Lan): Promise<readonly string[]> {
+      const timings: string[] = []
+      for (const { step } of planSteps(desired, noFacts(CLUSTER))) {
+        if (!GITOPS.includes(step.kind)) continue
+        const start = performance.now()
+        await run(step.kind === 'await-cluster' ? { ...step, nodes: ['n-1'] } : step, { lan: on })
+        timings.push(`${step.kind} ${((performance.now() - start) / 1000).toFixed(1)} s`)
+      }
+      return timings
     }
+    const push: EngineEnvironment['push'] = (files) =>
+      forge.commit(REPO, { branch: 'main', files, author: 'ada', message: 'A change' })
+    let bundle = print.bundle
     return {
       api,
       node,
@@ -209,25 +226,23 @@ export async function engineEnvironment(options: EngineEnvironmentOptions): Prom
           recorded(await client.registerDeployKey(repo, title, publicKey ?? (await lan.keys.deployKey()).publicKey)),
       },
       run,
-      plan: planned,
+      plan: (facts) => planSteps(spec, facts),
       facts: () => gatherFacts(spec, lan),
       async bringEngine() {
-        await forge.commit(REPO, {
-          branch: 'main',
-          files: Object.fromEntries([...print.bundle, ...print.seed]),
-          author: 'ada',
-          message: 'The bundle',
-        })
-        const timings: string[] = []
-        for (const { step } of planned(noFacts(CLUSTER))) {
-          if (!GITOPS.includes(step.kind)) continue
-          const start = performance.now()
-          await run(step.kind === 'await-cluster' ? { ...step, nodes: ['n-1'] } : step)
-          timings.push(`${step.kind} ${((performance.now() - start) / 1000).toFixed(1)} s`)
-        }
-        return timings
+        await push(Object.fromEntries([...print.bundle, ...print.seed]))
+        return runGitopsSteps(spec, lan)
       },
-      push: (files) => forge.commit(REPO, { branch: 'main', files, author: 'ada', message: 'A change' }),
+      async merge(contents, files) {
+        const desired = specOf(specTextOf({ ...options, contents }, mirror.url, api), repository)
+        const removed = [...bundle.keys()].map((path) => [path, null] as const)
+        bundle = blueprint(desired).bundle
+        const changed = [...new Map<string, string | null>([...removed, ...bundle])]
+        await push({ ...Object.fromEntries(changed), ...files })
+        await using next = await lanOf(desired)
+        await requestReconcile(next, await next.kube(), new Date().toISOString())
+        await runGitopsSteps(desired, next)
+      },
+      push,
       async get(path) {
         const { status, body } = await api.call('GET', path)
         return status === 200 ? body : undefined
@@ -240,10 +255,17 @@ export async function engineEnvironment(options: EngineEnvironmentOptions): Prom
   }
 }
 
+function planSteps(spec: BuiltSpec, facts: Facts): readonly PlannedStep[] {
+  const { plan, problems } = planCluster(spec, blueprint(spec), facts)
+  if (plan === undefined) throw new Error(problems.map(({ what }) => what).join('\n'))
+  return plan.steps
+}
+
 /** The node has the API server's address. Its machine is never contacted, so nothing listens on port 9. */
-function specTextOf({ gitops, mirrors }: EngineEnvironmentOptions, mirror: string, { host, port }: LocalApi): string {
+function specTextOf({ gitops, contents, mirrors }: EngineEnvironmentOptions, mirror: string, { host, port }: LocalApi): string {
   const charts = [
     `'${METALLB_CHART.repository}': '${mirror}/metallb'`,
+    `'${SOPS_OPERATOR_CHART.repository.replace(/\/$/, '')}': '${mirror}/${SOPS_OPERATOR_CHART.chart}'`,
     ...(mirrors.charts === undefined ? [] : [`'${mirrors.charts}': '${mirror}'`]),
   ]
   const manifests = mirrors.manifests === undefined ? '' : `    manifests: { '${mirrors.manifests}': '${mirror}' }\n`
@@ -257,16 +279,7 @@ spec:
   machines:
     - { name: n-1, role: control-plane, host: ${host}, port: 9, user: admin, hostKey: ${HOST_KEY} }
   gitops: ${gitops}
-  components:
-    metallb: { addresses: [198.51.100.10-198.51.100.20], values: { speaker: { team: network } } }
-    quotas: { students: { pods: 5 } }
-  charts:
-    greeter:
-      repository: '${mirror}/greeter'
-      version: 1.0.0
-      namespace: greetings
-      dependsOn: [metallb]
-      values: { text: '\${GREETING} {{ .Release.Name }}' }
+${contents(mirror)}
   mirrors:
     charts: { ${charts.join(', ')} }
 ${manifests}`

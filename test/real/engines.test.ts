@@ -41,6 +41,18 @@ const sealed = async (recipient: string): Promise<string> => {
   return Buffer.from(await encryptFile(secret, { ...file, keyGroups: [[recipient]], now: new Date() })).toString('utf8')
 }
 
+const contents = (mirror: string): string => `
+  components:
+    metallb: { addresses: [198.51.100.10-198.51.100.20], values: { speaker: { team: network } } }
+    quotas: { students: { pods: 5 } }
+  charts:
+    greeter:
+      repository: '${mirror}/greeter'
+      version: 1.0.0
+      namespace: greetings
+      dependsOn: [metallb]
+      values: { text: '\${GREETING} {{ .Release.Name }}' }`
+
 interface Kind {
   readonly engine: EngineName
   readonly sops: boolean
@@ -97,6 +109,7 @@ describe.skipIf(lacking !== undefined).each(KINDS)(
       report(`${artifacts.versions}, Kubernetes 1.36.3, OpenSSH`)
       site = await engineEnvironment({
         ...artifacts,
+        contents,
         gitops: `{ engine: ${engine}, ${engine === 'argocd' ? '' : 'interval: 10s, '}${engine === 'flux' ? 'postBuild: { substitute: { GREETING: hello } }, ' : ''}secrets: { sops: ${sops} } }`,
       })
     })

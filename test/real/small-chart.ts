@@ -1,12 +1,14 @@
 import { pack } from '../../sim/mirror/archive.ts'
 import { CHART as METALLB_CHART } from '../../templates/components/metallb.ts'
+import { sopsOperator } from '../../templates/components/sops-operator.ts'
+import type { ChartSource } from '../../src/core/model/component.ts'
 
 const { version } = METALLB_CHART
-const definition = (kind: string, plural: string): string => `apiVersion: apiextensions.k8s.io/v1
+const definition = (group: string, kind: string, plural: string): string => `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
-metadata: { name: ${plural}.metallb.io }
+metadata: { name: ${plural}.${group} }
 spec:
-  group: metallb.io
+  group: ${group}
   scope: Namespaced
   names: { kind: ${kind}, listKind: ${kind}List, plural: ${plural}, singular: ${kind.toLowerCase()} }
   versions:
@@ -16,22 +18,23 @@ spec:
       schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
 `
 
+/** The files of a repository at `/NAME` that has one chart. */
+function repositoryOf(name: string, chartVersion: string, files: Readonly<Record<string, string>>): ReadonlyMap<string, Buffer> {
+  const archive = `${name}-${chartVersion}.tgz`
+  const index = `apiVersion: v1\nentries:\n  ${name}:\n    - { apiVersion: v2, name: ${name}, version: ${chartVersion}, urls: [${archive}] }\n`
+  const chart = Object.entries({ 'Chart.yaml': `apiVersion: v2\nname: ${name}\nversion: ${chartVersion}\n`, ...files })
+  return new Map([
+    [`/${name}/index.yaml`, Buffer.from(index)],
+    [`/${name}/${archive}`, Buffer.from(pack(new Map(chart.map(([path, text]) => [`${name}/${path}`, Buffer.from(text)]))))],
+  ])
+}
+
 /** A minimal MetalLB chart: its CRDs, and a Deployment that exposes one of Slipway's values. */
-export const METALLB: ReadonlyMap<string, Buffer> = new Map(
-  Object.entries({
-    '/metallb/index.yaml': `apiVersion: v1
-entries:
-  metallb:
-    - { apiVersion: v2, name: metallb, version: ${version}, urls: [metallb-${version}.tgz] }
-`,
-    [`/metallb/metallb-${version}.tgz`]: pack(
-      new Map(
-        Object.entries({
-          'metallb/Chart.yaml': `apiVersion: v2\nname: metallb\nversion: ${version}\n`,
-          'metallb/values.yaml': 'speaker: { ignoreExcludeLB: false, team: none }\n',
-          'metallb/crds/pools.yaml': definition('IPAddressPool', 'ipaddresspools'),
-          'metallb/crds/advertisements.yaml': definition('L2Advertisement', 'l2advertisements'),
-          'metallb/templates/controller.yaml': `apiVersion: apps/v1
+export const METALLB = repositoryOf('metallb', version, {
+          'values.yaml': 'speaker: { ignoreExcludeLB: false, team: none }\n',
+          'crds/pools.yaml': definition('metallb.io', 'IPAddressPool', 'ipaddresspools'),
+          'crds/advertisements.yaml': definition('metallb.io', 'L2Advertisement', 'l2advertisements'),
+          'templates/controller.yaml': `apiVersion: apps/v1
 kind: Deployment
 metadata: { name: controller, namespace: {{ .Release.Namespace }} }
 spec:
@@ -41,34 +44,30 @@ spec:
       labels: { app: metallb, everywhere: '{{ .Values.speaker.ignoreExcludeLB }}', team: '{{ .Values.speaker.team }}' }
     spec: { containers: [{ name: controller, image: quay.io/metallb/controller:v${version} }] }
 `,
-        }).map(([path, text]) => [path, Buffer.from(text)]),
-      ),
-    ),
-  }).map(([path, content]) => [path, Buffer.from(content)]),
-)
+})
 
 /** A chart that is no component. It writes one of its values into a ConfigMap. */
-export const GREETER: ReadonlyMap<string, Buffer> = new Map([
-  [
-    '/greeter/index.yaml',
-    Buffer.from(
-      'apiVersion: v1\nentries:\n  greeter:\n    - { apiVersion: v2, name: greeter, version: 1.0.0, urls: [greeter-1.0.0.tgz] }\n',
-    ),
-  ],
-  [
-    '/greeter/greeter-1.0.0.tgz',
-    Buffer.from(
-      pack(
-        new Map([
-          ['greeter/Chart.yaml', Buffer.from('apiVersion: v2\nname: greeter\nversion: 1.0.0\n')],
-          [
-            'greeter/templates/greeting.yaml',
-            Buffer.from(
-              'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: greeting }\ndata:\n  text: {{ .Values.text | quote }}\n',
-            ),
-          ],
-        ]),
-      ),
-    ),
-  ],
-])
+export const GREETER = repositoryOf('greeter', '1.0.0', {
+  'templates/greeting.yaml':
+    'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: greeting }\ndata:\n  text: {{ .Values.text | quote }}\n',
+})
+
+/** A chart with defaults, a volume claim and a CRD. Its ConfigMap has the values that the templates saw, as JSON. */
+export const STORE = repositoryOf('store', '1.0.0', {
+  'values.yaml': 'limits: { cpu: 200m, memory: 64Mi }\nprobe: { path: /healthz }\n',
+  'templates/values.yaml':
+    'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: values }\ndata:\n  json: {{ omit .Values "global" | toJson | quote }}\n',
+  'templates/claim.yaml': `apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: data }
+spec: { storageClassName: manual, accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
+`,
+  'templates/definition.yaml': definition('{{ .Release.Name }}.example.org', 'Item', 'items'),
+})
+
+export const SOPS_OPERATOR_CHART = sopsOperator().source as ChartSource
+
+/** A stand-in that decrypts nothing, for specs that need `sops: true`. The operator is in no package registry. */
+export const SOPS_OPERATOR = repositoryOf(SOPS_OPERATOR_CHART.chart, SOPS_OPERATOR_CHART.version, {
+  'templates/account.yaml': 'apiVersion: v1\nkind: ServiceAccount\nmetadata: { name: operator }\n',
+})
