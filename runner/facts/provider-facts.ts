@@ -34,12 +34,14 @@ export function machineFacts(
 export function providerFacts(inventories: Inventories): ProviderFacts {
   const all = [...inventories.values()].map(({ facts }) => facts)
   const devices = merge(all.map((facts) => facts.devices))
+  const withoutIommu = merge(all.map((facts) => facts.withoutIommu))
   const templates = merge(all.map((facts) => facts.templates))
   const capacity = merge(all.map((facts) => facts.capacity))
   const providerErrors = merge(all.map((facts) => facts.providerErrors))
   return {
     images: merge(all.map((facts) => facts.images)) ?? {},
     ...(devices === undefined ? {} : { devices }),
+    ...(withoutIommu === undefined ? {} : { withoutIommu }),
     ...(templates === undefined ? {} : { templates }),
     ...(capacity === undefined ? {} : { capacity }),
     ...(providerErrors === undefined ? {} : { providerErrors }),

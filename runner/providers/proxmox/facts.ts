@@ -36,6 +36,7 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inv
   const hidden = new Set<string>()
   const images: Record<string, readonly string[]> = {}
   const devices: Record<string, Readonly<Record<string, number>>> = {}
+  const withoutIommu: Record<string, readonly string[]> = {}
   const templates: Record<string, TemplateFacts> = {}
   const capacity: Record<string, NodeCapacity> = {}
   const providerErrors: Record<string, string> = {}
@@ -66,14 +67,16 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inv
       const unreachableNodes = new Set(unread.values())
       const reachableMachines = here.filter(({ node }) => !unreachableNodes.has(node))
       Object.assign(images, await imagesOf(spec, connection, reachableMachines, lan))
-      Object.assign(devices, await devicesOf(spec, connection, reachableMachines, present, api))
+      const mapped = await devicesOf(spec, connection, reachableMachines, present, api)
+      Object.assign(devices, mapped.devices)
+      Object.assign(withoutIommu, mapped.withoutIommu)
       Object.assign(templates, await templateFacts(spec, connection, present, api))
       Object.assign(capacity, await readCapacity(connection, api))
     })
     if (error !== undefined) providerErrors[connection] = error.what.slice(0, MAX_ERROR_CHARACTERS)
   }
   return {
-    facts: { images, devices, templates, capacity, providerErrors, strays: strays.slice(0, MAX_STRAYS) },
+    facts: { images, devices, withoutIommu, templates, capacity, providerErrors, strays: strays.slice(0, MAX_STRAYS) },
     machineFacts(name, host) {
       const vm = vms.get(name)
       const reachable = host?.reachable === true
@@ -182,26 +185,26 @@ async function imagesOf(
   return images
 }
 
-/** Counts the free PCI devices per mapping, on the nodes of machines that use passthrough. */
+/** Inspects the PCI resource mappings on the nodes of machines that use passthrough. */
 async function devicesOf(
   spec: ClusterSpec,
   connection: string,
   machines: readonly VirtualMachine[],
   present: readonly ProxmoxVm[],
   api: ProxmoxApi,
-): Promise<NonNullable<Facts['devices']>> {
+): Promise<Pick<Facts, 'devices' | 'withoutIommu'>> {
   const nodes = new Set(machines.filter(({ passthrough }) => passthrough.length > 0).map(({ node }) => node))
   if (nodes.size === 0) return {}
   const mappings = await api.get('/cluster/mapping/pci')
   const all = (Array.isArray(mappings) ? (mappings as unknown[]) : []).slice(0, MAX_DEVICES).flatMap((mapping) => {
     if (!isRecord(mapping) || typeof mapping['id'] !== 'string' || !Array.isArray(mapping['map'])) return []
     const name = mapping['id'].slice(0, MAX_MAPPING)
-    // `node=pve1,path=0000:01:00,id=10de:1c03,…`, one for each device.
-    return mapping['map'].map((device) => ({ name, node: /(?:^|,)node=([^,]+)/.exec(String(device))?.[1] }))
+    // `node=pve1,path=0000:01:00,id=10de:1c03,iommugroup=1`, one for each device.
+    return mapping['map'].map((device) => ({ name, node: /(?:^|,)node=([^,]+)/.exec(String(device))?.[1], hasIommuGroup: /(?:^|,)iommugroup=\d/.test(String(device)) }))
   })
   // An unrelated VM holds its devices only while it runs. The user decides which VM gets to run.
   const holders = present.filter((vm) => vm.running || isMarked(spec, vm))
-  return Object.fromEntries(
+  const devices = Object.fromEntries(
     [...nodes].map((node) => {
       const assigned = holders.filter((vm) => vm.node === node).flatMap((vm) => passthroughOf(vm).passthrough ?? [])
       const here = all.filter((device) => device.node === node).map(({ name }) => name)
@@ -212,6 +215,11 @@ async function devicesOf(
       ]
     }),
   )
+  const withoutIommu = [...nodes].flatMap((node) => {
+    const names = all.filter((device) => device.node === node && !device.hasIommuGroup).map(({ name }) => name)
+    return names.length === 0 ? [] : [[deviceKey(connection, node), [...new Set(names)].sort()] as const]
+  })
+  return { devices, withoutIommu: Object.fromEntries(withoutIommu) }
 }
 
 function count(names: readonly string[], target: string): number {

@@ -26,6 +26,8 @@ export interface Facts {
    * Collected only if the spec uses passthrough.
    */
   readonly devices?: Readonly<Record<string, Readonly<Record<string, number>>>>
+  /** The resource mappings that have a device without an IOMMU group, by `connection/node`. Absent if there are none. */
+  readonly withoutIommu?: Readonly<Record<string, readonly string[]>>
   /** The VM templates that the spec names, by `connection/vmid`. */
   readonly templates?: Readonly<Record<string, TemplateFacts>>
   /**

@@ -345,6 +345,7 @@ export const FactsJson = z.strictObject({
   ),
   images: z.record(z.string().max(300), z.array(z.string().max(300)).max(1000)),
   devices: z.record(z.string().max(300), z.record(Mapping, z.int().min(0))).optional(),
+  withoutIommu: z.record(z.string().max(300), z.array(Mapping).max(1000)).optional(),
   templates: z
     .record(
       z.string().max(300),

@@ -76,6 +76,23 @@ export function passthroughNotes({ machine, vm }: VmView): readonly string[] {
   ]
 }
 
+/**
+ * Warns of VMs that would not start. A mapping records its device's IOMMU group, so one without a group was created
+ * while IOMMU was off. Once it is on, Proxmox rejects that mapping as outdated.
+ * @see pve-guest-common, PVE/Mapping/PCI.pm (assert_valid)
+ */
+export function iommuNotes({ facts }: PlanContext, view: VmView): readonly string[] {
+  const { machine, provider } = view
+  if (isInPlace(view) && !isPartiallyCreated(view)) return []
+  const affected = getOwn(facts.withoutIommu ?? {}, deviceKey(provider.connection, machine.node)) ?? []
+  return affected
+    .filter((mapping) => machine.passthrough.includes(mapping))
+    .map(
+      (mapping) =>
+        `${machine.name} may not start: the resource mapping "${mapping}" has a device without an IOMMU group on ${machine.node}. Enable IOMMU (VT-d or AMD-Vi) on that node, then select the device again under Datacenter → Resource Mappings`,
+    )
+}
+
 /** Multiset difference: each entry of `others` cancels one equal entry of `names`. */
 function subtract(names: readonly string[], others: readonly string[]): readonly string[] {
   const left = [...others]

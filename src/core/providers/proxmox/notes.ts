@@ -1,7 +1,7 @@
 import type { PlanContext } from '../../planner/context.ts'
 import { listNames } from '../../planner/name-list.ts'
 import { shortages } from './capacity.ts'
-import { passthroughNotes } from './devices.ts'
+import { iommuNotes, passthroughNotes } from './devices.ts'
 import { extraDiskNotes } from './disks.ts'
 import { performanceNotes } from './performance.ts'
 import { isInPlace, isPartiallyCreated, vmViews, type VmView } from './vm-view.ts'
@@ -29,6 +29,7 @@ export function proxmoxNotes(context: PlanContext): readonly string[] {
     }),
     ...inPlace.flatMap((view) => extraDiskNotes(context, view)),
     ...inPlace.flatMap(passthroughNotes),
+    ...views.flatMap((view) => iommuNotes(context, view)),
     ...inPlace.flatMap(networkNotes),
     ...performanceNotes(views),
     ...shortages(

@@ -124,7 +124,7 @@ describe('a machine from an image', () => {
 
 describe('a machine that has a GPU passed through', () => {
   const MAPPINGS = [
-    { id: 'gpu', map: ['node=pve1,path=0000:01:00,id=10de:1c03', 'node=pve2,path=0000:01:00,id=10de:1c03'] },
+    { id: 'gpu', map: ['node=pve1,path=0000:01:00,id=10de:1c03,iommugroup=0', 'node=pve2,path=0000:01:00,id=10de:1c03'] },
     { id: 'nic', map: ['node=pve1,path=0000:02:00,id=8086:1521'] },
   ]
   const withGpu = (source?: string) =>
@@ -150,6 +150,19 @@ describe('a machine that has a GPU passed through', () => {
     expect(after.machines['cp-1']?.vm?.passthrough).toEqual(['gpu'])
     expect(FactsJson.parse(JSON.parse(JSON.stringify(after)))).toEqual(after)
     expect(site.plan(spec, after).steps.map(({ step }) => step.kind)).not.toContain('create-vm')
+  })
+
+  test.each([
+    ['', 1],
+    [',iommugroup=-1', 1],
+    [',iommugroup=0', 0],
+  ])('warns of a mapping without an IOMMU group (%j)', async (group, warnings) => {
+    const gpu = { id: 'gpu', map: [`node=pve1,path=0000:01:00,id=10de:1c03${group}`, 'node=pve2,path=0000:01:00,id=10de:1c03'] }
+    await using site = await vmSite({ world: { proxmox: { mappings: [gpu, MAPPINGS[1]!] } } })
+    const spec = withGpu()
+    const facts = await gatherFacts(spec, await site.lanOf(spec))
+    expect(FactsJson.parse(JSON.parse(JSON.stringify(facts)))).toEqual(facts)
+    expect((site.plan(spec, facts).notes ?? []).filter((note) => note.includes('IOMMU'))).toHaveLength(warnings)
   })
 
   test('also gets the GPU when cloned from a template', async () => {
