@@ -1,10 +1,11 @@
 import { Document, isScalar, parseDocument, visit } from 'yaml'
 import { ALWAYS_CHEAP_CHARACTERS, exceededLimit, withoutStackTraces } from './input-limits.ts'
 import type { KubeObject } from './model/component.ts'
+import { helmNumber } from './spec/helm-yaml.ts'
 
 /**
  * Prints objects as YAML documents. All manifests go through this writer. Keys keep their order, long lines are not
- * folded, and a string is quoted if YAML 1.1 or 1.2 would parse it as another type (`no`, `22:30`, `0o17`, `1e3`).
+ * folded, and a string is quoted if YAML 1.1, 1.2 or Helm would parse it as another type (`no`, `22:30`, `1e3`, `0X1F`).
  */
 export function manifest(
   objects: readonly KubeObject[] | readonly Readonly<Record<string, unknown>>[],
@@ -35,12 +36,12 @@ const quotingCache = new Map<string, boolean>()
 /** Values repeat often within a bundle. The limit bounds memory in a long-running process. */
 const MAX_CACHE_ENTRIES = 10_000
 
-/** True if YAML 1.1 or 1.2 would not parse the unquoted text as the same string. */
+/** True if YAML 1.1, 1.2 or Helm would not parse the unquoted text as the same string. */
 function needsQuotes(text: string): boolean {
   if (text.includes('\n')) return false
   const cached = quotingCache.get(text)
   if (cached !== undefined) return cached
-  const isAmbiguous = (['1.1', '1.2'] as const).some((version) => {
+  const isAmbiguous = helmNumber(text) !== undefined || (['1.1', '1.2'] as const).some((version) => {
     // The text may come from a spec. A plain scalar is one token, so a text beyond the limits is something else.
     if (text.length > ALWAYS_CHEAP_CHARACTERS && exceededLimit(text, Infinity) !== undefined) return true
     const doc = withoutStackTraces(() =>

@@ -35,11 +35,10 @@ function slipwayReads(text: string) {
 const WORDS = 'y Y yes Yes YES yEs n N no No NO on On ON oN off Off OFF true True TRUE tRUE false False'.split(' ')
 const NUMBERS = [
   '0 7 -7 +7 1000000 0755 0644 -0755 +010 00 089 0_755 01.5 0o755 0o8 0x1F -0x1F +0x1F 0x_1F 0b101 -0b101 0b2',
+  '0X1F 0O17 0B11 -0o17',
   '1_000 1__0 1_ _1 1_0.5 1.10 1.0 1. .5 -.5 .5_0 ._5 1e3 1E3 1.5e-3 1e400 1.2.3 22:30 1:2:3 500m 1Gi 2024-01-01 2024-01-01T10:00:00Z',
 ].flatMap((line) => line.split(' '))
 const LARGE = ['9007199254740991', '9007199254740993', '12345678901234567890', '123456789012345678901234', '1e30']
-/** Strings that go-yaml reads as numbers even in the bundle, where they have no quotes. */
-const UNQUOTED_IN_BUNDLE = ['0X1F', '0O17', '0B11', '-0o17']
 
 const SCALARS = [...WORDS, ...NUMBERS]
 const SAMPLES = [
@@ -68,9 +67,8 @@ const together = (texts: readonly string[]) =>
   helmReads(texts.map((text, i) => `s${i}:\n${text.replaceAll(/^/gm, '  ')}\n`).join(''))!
 
 test('there is a warning exactly where helm reads the same text differently', () => {
-  const samples = [...SAMPLES, ...UNQUOTED_IN_BUNDLE.map((text) => `a: ${text}`)]
-  const helm = together(samples)
-  const wrong = samples.flatMap((text, i) => {
+  const helm = together(SAMPLES)
+  const wrong = SAMPLES.flatMap((text, i) => {
     const { values, warnings } = slipwayReads(text)
     const isSame = isDeepStrictEqual(values, helm[`s${i}`])
     return isSame === (warnings.length === 0) ? [] : [{ text, values, helm: helm[`s${i}`], warnings }]
