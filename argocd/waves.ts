@@ -32,8 +32,12 @@ export function wavesOf(components: readonly Component[]): ReadonlyMap<string, W
 /** A sync that waits for a wave takes no new commit, so an unlimited wait would also block the fix. */
 const MAX_WAIT_SECONDS = 300
 
-/** Timestamps are compared as text, because health checks have no string library. */
-const HEALTH_CHECK = `local annotations = obj.metadata.annotations or {}
+/**
+ * Timestamps are compared as text, because health checks have no string library. Nor is `os` a global there.
+ * @see argoproj/argo-cd, util/lua/lua.go (runLuaWithResourceActionParameters)
+ */
+const HEALTH_CHECK = `local os = require("os")
+local annotations = obj.metadata.annotations or {}
 local status = obj.status or {}
 local isReady = (status.health or {}).status == "Healthy" and (status.sync or {}).status == "Synced"
 local isNew = (obj.metadata.creationTimestamp or "") > os.date("!%Y-%m-%dT%H:%M:%SZ", os.time() - ${MAX_WAIT_SECONDS})
