@@ -1,6 +1,7 @@
 import { createsOnlyNamespaces, marks } from '../src/core/bundle-directory.ts'
-import type { ChartSource, Component, KubeObject } from '../src/core/model/component.ts'
+import type { ChartSource, Component, KubeObject, Values } from '../src/core/model/component.ts'
 import { gitopsDirectory } from '../src/core/layout.ts'
+import { yamlDocument } from '../src/core/manifest.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { GATES_WAVE, type Wave } from './waves.ts'
 
@@ -99,8 +100,21 @@ function chartSource(component: Component, source: ChartSource): Readonly<Record
     repoURL: source.repository.replace(/^oci:\/\//, ''),
     chart: source.chart,
     targetRevision: source.version,
-    helm: { releaseName: component.name, valuesObject: source.values },
+    helm: { releaseName: component.name, ...helmValues(source.values) },
   }
+}
+
+/**
+ * Argo CD stores a running sync's source with a JSON merge patch, which drops every `null` from `valuesObject`. Values
+ * with one are therefore passed as text.
+ * @see https://github.com/argoproj/argo-cd/issues/16312
+ */
+function helmValues(values: Values): Readonly<Record<string, unknown>> {
+  return hasNull(values) ? { values: yamlDocument(values) } : { valuesObject: values }
+}
+
+function hasNull(value: unknown): boolean {
+  return value === null || (typeof value === 'object' && Object.values(value).some(hasNull))
 }
 
 function gitSource(spec: ClusterSpec, path: string): Readonly<Record<string, unknown>> {

@@ -134,6 +134,16 @@ charts:
     ])
   })
 
+  test.each([
+    ['{ limits: { cpu: null }, id: "0X1F" }', { values: 'limits:\n  cpu: null\nid: "0X1F"\n' }],
+    ['{ list: [{ a: null }] }', { values: 'list:\n  - a: null\n' }],
+    ['{ limits: { cpu: "null" } }', { valuesObject: { limits: { cpu: 'null' } } }],
+  ])('Argo CD gets the values %s as text only if they have a null', (given, helm) => {
+    const chart = `{ repository: 'https://c.example', version: 1.0.0, values: ${given} }`
+    const [db] = documents(specWith(`charts: { db: ${chart} }\ngitops: { engine: argocd }`), 'components/db.yaml')
+    expect(db).toHaveProperty('spec.source.helm', { releaseName: 'db', ...helm })
+  })
+
   test('Fleet keeps the resources and does not template the values', () => {
     const spec = specWith(`${CHARTS}\ngitops: { engine: fleet }`)
     expect(documents(spec, 'components/db/fleet.yaml')).toMatchObject([
