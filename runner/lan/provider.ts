@@ -32,7 +32,10 @@ export interface Provider<Lan> {
   readonly unreachableRemedy: string
 }
 
-export type ProviderFacts = Pick<Facts, 'images' | 'devices' | 'withoutIommu' | 'templates' | 'capacity' | 'providerErrors' | 'strays'>
+export type ProviderFacts = Pick<
+  Facts,
+  'images' | 'devices' | 'withoutIommu' | 'templates' | 'capacity' | 'providerErrors' | 'strays'
+>
 
 export interface Inventory {
   /** Facts that belong to no machine of the spec. */

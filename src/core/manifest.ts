@@ -41,14 +41,16 @@ function needsQuotes(text: string): boolean {
   if (text.includes('\n')) return false
   const cached = quotingCache.get(text)
   if (cached !== undefined) return cached
-  const isAmbiguous = helmNumber(text) !== undefined || (['1.1', '1.2'] as const).some((version) => {
-    // The text may come from a spec. A plain scalar is one token, so a text beyond the limits is something else.
-    if (text.length > ALWAYS_CHEAP_CHARACTERS && exceededLimit(text, Infinity) !== undefined) return true
-    const doc = withoutStackTraces(() =>
-      parseDocument(text, { version, uniqueKeys: false, prettyErrors: false, logLevel: 'silent' }),
-    )
-    return doc.errors.length > 0 || !isScalar(doc.contents) || doc.contents.value !== text
-  })
+  const isAmbiguous =
+    helmNumber(text) !== undefined ||
+    (['1.1', '1.2'] as const).some((version) => {
+      // The text may come from a spec. A plain scalar is one token, so a text beyond the limits is something else.
+      if (text.length > ALWAYS_CHEAP_CHARACTERS && exceededLimit(text, Infinity) !== undefined) return true
+      const doc = withoutStackTraces(() =>
+        parseDocument(text, { version, uniqueKeys: false, prettyErrors: false, logLevel: 'silent' }),
+      )
+      return doc.errors.length > 0 || !isScalar(doc.contents) || doc.contents.value !== text
+    })
   if (quotingCache.size >= MAX_CACHE_ENTRIES) quotingCache.clear()
   quotingCache.set(text, isAmbiguous)
   return isAmbiguous

@@ -17,7 +17,10 @@ export function apps(spec: ClusterSpec, waitsFor: readonly string[]): Component 
   }
 }
 
-/** The components' Secrets, if they have their own directory. Nothing is pruned, so a moved file loses no password. */
+/**
+ * The components' Secrets, if they have their own directory. Flux and Argo CD prune none, so a moved file loses no
+ * password. Fleet retains them only when the whole unit is removed.
+ */
 export function secrets(spec: ClusterSpec, waitsFor: readonly string[]): readonly Component[] {
   if (spec.gitops.secrets.separate !== true) return []
   const source = { from: 'path', path: secretsDirectory(spec) } as const

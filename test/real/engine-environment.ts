@@ -135,7 +135,12 @@ export async function engineEnvironment(options: EngineEnvironmentOptions): Prom
       apiUrl: credentials.apiUrl,
     })
     const repo = (await client.repositories()).find(({ fullName }) => fullName === REPO)!
-    const mirror = parts.use(await fileServer(new Map([...options.files, ...METALLB, ...GREETER, ...STORE, ...SOPS_OPERATOR]), network.gateway))
+    const mirror = parts.use(
+      await fileServer(
+        new Map([...options.files, ...METALLB, ...GREETER, ...STORE, ...SOPS_OPERATOR]),
+        network.gateway,
+      ),
+    )
     const api = parts.use(
       await openLocalApi(network.gateway, join(work, 'api'), {
         etcd: join(options.etcd, 'etcd'),
@@ -262,7 +267,11 @@ function planSteps(spec: BuiltSpec, facts: Facts): readonly PlannedStep[] {
 }
 
 /** The node has the API server's address. Its machine is never contacted, so nothing listens on port 9. */
-function specTextOf({ gitops, contents, mirrors }: EngineEnvironmentOptions, mirror: string, { host, port }: LocalApi): string {
+function specTextOf(
+  { gitops, contents, mirrors }: EngineEnvironmentOptions,
+  mirror: string,
+  { host, port }: LocalApi,
+): string {
   const charts = [
     `'${METALLB_CHART.repository}': '${mirror}/metallb'`,
     `'${SOPS_OPERATOR_CHART.repository.replace(/\/$/, '')}': '${mirror}/${SOPS_OPERATOR_CHART.chart}'`,

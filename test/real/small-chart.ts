@@ -19,22 +19,29 @@ spec:
 `
 
 /** The files of a repository at `/NAME` that has one chart. */
-function repositoryOf(name: string, chartVersion: string, files: Readonly<Record<string, string>>): ReadonlyMap<string, Buffer> {
+function repositoryOf(
+  name: string,
+  chartVersion: string,
+  files: Readonly<Record<string, string>>,
+): ReadonlyMap<string, Buffer> {
   const archive = `${name}-${chartVersion}.tgz`
   const index = `apiVersion: v1\nentries:\n  ${name}:\n    - { apiVersion: v2, name: ${name}, version: ${chartVersion}, urls: [${archive}] }\n`
   const chart = Object.entries({ 'Chart.yaml': `apiVersion: v2\nname: ${name}\nversion: ${chartVersion}\n`, ...files })
   return new Map([
     [`/${name}/index.yaml`, Buffer.from(index)],
-    [`/${name}/${archive}`, Buffer.from(pack(new Map(chart.map(([path, text]) => [`${name}/${path}`, Buffer.from(text)]))))],
+    [
+      `/${name}/${archive}`,
+      Buffer.from(pack(new Map(chart.map(([path, text]) => [`${name}/${path}`, Buffer.from(text)])))),
+    ],
   ])
 }
 
 /** A minimal MetalLB chart: its CRDs, and a Deployment that exposes one of Slipway's values. */
 export const METALLB = repositoryOf('metallb', version, {
-          'values.yaml': 'speaker: { ignoreExcludeLB: false, team: none }\n',
-          'crds/pools.yaml': definition('metallb.io', 'IPAddressPool', 'ipaddresspools'),
-          'crds/advertisements.yaml': definition('metallb.io', 'L2Advertisement', 'l2advertisements'),
-          'templates/controller.yaml': `apiVersion: apps/v1
+  'values.yaml': 'speaker: { ignoreExcludeLB: false, team: none }\n',
+  'crds/pools.yaml': definition('metallb.io', 'IPAddressPool', 'ipaddresspools'),
+  'crds/advertisements.yaml': definition('metallb.io', 'L2Advertisement', 'l2advertisements'),
+  'templates/controller.yaml': `apiVersion: apps/v1
 kind: Deployment
 metadata: { name: controller, namespace: {{ .Release.Namespace }} }
 spec:

@@ -200,7 +200,11 @@ async function devicesOf(
     if (!isRecord(mapping) || typeof mapping['id'] !== 'string' || !Array.isArray(mapping['map'])) return []
     const name = mapping['id'].slice(0, MAX_MAPPING)
     // `node=pve1,path=0000:01:00,id=10de:1c03,iommugroup=1`, one for each device.
-    return mapping['map'].map((device) => ({ name, node: /(?:^|,)node=([^,]+)/.exec(String(device))?.[1], hasIommuGroup: /(?:^|,)iommugroup=\d/.test(String(device)) }))
+    return mapping['map'].map((device) => ({
+      name,
+      node: /(?:^|,)node=([^,]+)/.exec(String(device))?.[1],
+      hasIommuGroup: /(?:^|,)iommugroup=\d/.test(String(device)),
+    }))
   })
   // An unrelated VM holds its devices only while it runs. The user decides which VM gets to run.
   const holders = present.filter((vm) => vm.running || isMarked(spec, vm))

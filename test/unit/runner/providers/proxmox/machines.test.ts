@@ -124,7 +124,10 @@ describe('a machine from an image', () => {
 
 describe('a machine that has a GPU passed through', () => {
   const MAPPINGS = [
-    { id: 'gpu', map: ['node=pve1,path=0000:01:00,id=10de:1c03,iommugroup=0', 'node=pve2,path=0000:01:00,id=10de:1c03'] },
+    {
+      id: 'gpu',
+      map: ['node=pve1,path=0000:01:00,id=10de:1c03,iommugroup=0', 'node=pve2,path=0000:01:00,id=10de:1c03'],
+    },
     { id: 'nic', map: ['node=pve1,path=0000:02:00,id=8086:1521'] },
   ]
   const withGpu = (source?: string) =>
@@ -157,7 +160,10 @@ describe('a machine that has a GPU passed through', () => {
     [',iommugroup=-1', 1],
     [',iommugroup=0', 0],
   ])('warns of a mapping without an IOMMU group (%j)', async (group, warnings) => {
-    const gpu = { id: 'gpu', map: [`node=pve1,path=0000:01:00,id=10de:1c03${group}`, 'node=pve2,path=0000:01:00,id=10de:1c03'] }
+    const gpu = {
+      id: 'gpu',
+      map: [`node=pve1,path=0000:01:00,id=10de:1c03${group}`, 'node=pve2,path=0000:01:00,id=10de:1c03'],
+    }
     await using site = await vmSite({ world: { proxmox: { mappings: [gpu, MAPPINGS[1]!] } } })
     const spec = withGpu()
     const facts = await gatherFacts(spec, await site.lanOf(spec))
