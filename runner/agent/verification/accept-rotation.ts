@@ -1,4 +1,5 @@
 import { Problem } from '../../../src/core/model/problem.ts'
+import { isCredentialAction } from '../../../src/core/rotation/credential.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { RotationTaskRequest, type SignedRotation } from '../../../src/core/model/wire.ts'
@@ -26,8 +27,8 @@ export async function verifyRotationRequest(signed: SignedRotation, appKey: stri
 }
 
 /**
- * Returns the cluster's spec as this runner last applied it. Merged but unapplied changes are ignored, and the app
- * cannot choose the commit.
+ * Returns the cluster's spec as this runner last applied it. Merged changes count only where they need no job, and
+ * the app cannot choose the commit.
  * @throws Problem that says why the rotation was rejected and where to allow it.
  */
 export async function acceptRotation(
@@ -63,7 +64,9 @@ export async function acceptRotation(
     )
   const [first] = siteProblems(spec, offer.fullName, config)
   if (first !== undefined) throw first
-  return request.act === 'mint' ? withKeyTypeOf(await tipSpec(mirrorOf(repository), offer, file), spec) : spec
+  const tip = (): Promise<ClusterSpec | undefined> => tipSpec(mirrorOf(repository), offer, file)
+  if (isCredentialAction(request.act)) return withComponentsOf(await tip(), spec)
+  return request.act === 'mint' ? withKeyTypeOf(await tip(), spec) : spec
 }
 
 /** @throws Problem `runner.denied` where `runner.yaml` does not allow what a rotation does */
@@ -93,6 +96,14 @@ function withKeyTypeOf(tip: ClusterSpec | undefined, applied: ClusterSpec): Clus
   const { keyType: _, ...gitops } = applied.gitops
   const { keyType } = tip.gitops
   return { ...applied, gitops: { ...gitops, ...(keyType === undefined ? {} : { keyType }) } }
+}
+
+/** The engine installs a merged component without a job, so the merged spec says which credentials exist, and where. */
+function withComponentsOf(tip: ClusterSpec | undefined, applied: ClusterSpec): ClusterSpec {
+  if (tip === undefined) return applied
+  const { apps, secrets } = tip.gitops
+  const gitops = { ...applied.gitops, apps, secrets: { ...secrets, sops: applied.gitops.secrets.sops } }
+  return { ...applied, components: tip.components, gitops }
 }
 
 function rejected(code: string, what: string, remedy: string): Problem {

@@ -1,4 +1,4 @@
-import { CREDENTIAL_ACTIONS, type CredentialAction } from '../../../src/core/rotation/credential.ts'
+import { isCredentialAction } from '../../../src/core/rotation/credential.ts'
 import { IDENTITY_ACTIONS, type IdentityAction } from '../../../src/core/rotation/age-key.ts'
 import type { RotationTaskRequest, RotationResult } from '../../../src/core/model/wire.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
@@ -76,8 +76,4 @@ async function rotateExisting(
 
 function isIdentityAction(act: RotationTaskRequest['act']): act is IdentityAction {
   return IDENTITY_ACTIONS.some((known) => known === act)
-}
-
-function isCredentialAction(act: RotationTaskRequest['act']): act is CredentialAction {
-  return CREDENTIAL_ACTIONS.some((known) => known === act)
 }

@@ -26,6 +26,10 @@ export type CredentialEvent = { readonly kind: 'restarted'; readonly at: Instant
 export const CREDENTIAL_ACTIONS = ['seal-credential', 'restart-readers'] as const
 export type CredentialAction = (typeof CREDENTIAL_ACTIONS)[number]
 
+export function isCredentialAction(act: string): act is CredentialAction {
+  return CREDENTIAL_ACTIONS.some((known) => known === act)
+}
+
 /** The runner's next action, if any. Between actions, the app watches the pull request. */
 export function nextCredentialAction({ state }: CredentialRotation): CredentialAction | undefined {
   switch (state) {

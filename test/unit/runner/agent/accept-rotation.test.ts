@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Acceptance } from '../../../../runner/agent/verification/accept-job.ts'
 import { acceptRotation, verifyRotationRequest } from '../../../../runner/agent/verification/accept-rotation.ts'
+import { credentialsOf } from '../../../../src/blueprint/credentials.ts'
 import type { RotationTaskRequest } from '../../../../src/core/model/wire.ts'
 import { jobText, newSigningKey, rotationText, signerFrom } from '../../../../src/secrets/signing.ts'
 import { FILE, home, homeWith } from '../../core/spec/home.ts'
@@ -58,6 +59,17 @@ test("uses the applied spec, and takes only a new key's type from the default br
   expect(await accept({ tip })).toEqual({ ...applied, gitops: { ...applied.gitops, keyType: 'rsa-4096' } })
   expect(await accept({ tip, request: { act: 'deliver' } })).toEqual(applied)
   expect(await accept({ tip: 'kind: Cluster' })).toEqual(applied)
+})
+
+test.each(['seal-credential', 'restart-readers'])('%s knows a component that was merged without a job', async (act) => {
+  const applied = await accept()
+  const tip = homeWith(
+    'gitops: { engine: flux, interval: 7m, secrets: { sops: true, separate: true } }\ncomponents: { valkey: {} }',
+  )
+  const spec = await accept({ tip, request: { act } })
+  expect(credentialsOf(spec, 'valkey')).toMatchObject([{ file: 'clusters/home/secrets/valkey-valkey.sops.yaml' }])
+  expect(spec.gitops.interval).toBe(applied.gitops.interval)
+  expect(await accept({ tip: 'kind: Cluster', request: { act } })).toEqual(applied)
 })
 
 test("accepts a request only with the app's rotation signature over it and its fence", async () => {
