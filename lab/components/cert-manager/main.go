@@ -20,6 +20,7 @@ import (
 	dnsutil "github.com/cert-manager/cert-manager/pkg/issuer/acme/dns/util"
 	"github.com/cert-manager/cert-manager/pkg/issuer/acme/http/solver"
 	"github.com/cert-manager/cert-manager/pkg/logs"
+	"github.com/cert-manager/cert-manager/pkg/util"
 	"github.com/cert-manager/cert-manager/pkg/util/cmapichecker"
 	webhookoptions "github.com/cert-manager/cert-manager/pkg/webhook/options"
 	"github.com/spf13/pflag"
@@ -151,7 +152,9 @@ func runInjector(ctx context.Context, flags *pflag.FlagSet) error {
 	if err := types.AddToScheme(scheme); err != nil {
 		return err
 	}
-	manager, err := ctrl.NewManager(ctrl.GetConfigOrDie(), ctrl.Options{Scheme: scheme})
+	// The injector derives its field manager from the user agent.
+	config := util.RestConfigWithUserAgent(ctrl.GetConfigOrDie(), "cainjector")
+	manager, err := ctrl.NewManager(config, ctrl.Options{Scheme: scheme})
 	if err != nil {
 		return err
 	}
