@@ -4,6 +4,7 @@ import type { Component } from '../../src/core/model/component.ts'
 import type { FileProblem } from '../../src/core/model/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { assignablePool } from '../../src/core/spec/exposure.ts'
+import { formatAddress, type NumberRange, numbersOf, parseAddress } from '../../src/core/spec/ipv4.ts'
 import { addressRange } from '../../src/core/spec/notation.ts'
 import { engineChart, engineObjects, hasOptionalMachine } from './engine-component.ts'
 import type { Chart } from './shared/chart.ts'
@@ -73,7 +74,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
           apiVersion: API,
           kind: 'IPAddressPool',
           metadata: { name: 'default', namespace: NAMESPACE },
-          spec: { addresses: assignablePool(spec).map(({ from, to }) => `${from}-${to}`) },
+          spec: { addresses: poolAddresses(spec) },
         },
         {
           apiVersion: API,
@@ -85,4 +86,26 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
       waitsFor: ['metallb'],
     }),
   ]
+}
+
+/**
+ * MetalLB assigns the first free address in the order of the list, and a Service in `apps` can ask before Traefik is
+ * installed. The addresses that components request therefore come last. A second pool without `autoAssign` would be
+ * stricter, but MetalLB rejects overlapping pools, so a running cluster could not move an address into it.
+ */
+function poolAddresses(spec: ClusterSpec): readonly string[] {
+  const { traefik, gateway } = spec.components
+  const requested = [traefik?.address, gateway?.address].flatMap((address) => parseAddress(address ?? '') ?? [])
+  return requested
+    .reduce(moveToEnd, assignablePool(spec).map(numbersOf))
+    .map(({ first, last }) => `${formatAddress(first)}-${formatAddress(last)}`)
+}
+
+function moveToEnd(ranges: readonly NumberRange[], address: number): readonly NumberRange[] {
+  const around = ranges.flatMap(({ first, last }) => [
+    { first, last: Math.min(last, address - 1) },
+    { first: Math.max(first, address + 1), last },
+  ])
+  const isInPool = ranges.some(({ first, last }) => first <= address && address <= last)
+  return isInPool ? [...around.filter(({ first, last }) => first <= last), { first: address, last: address }] : ranges
 }

@@ -38,3 +38,19 @@ test.each([
     'cert-manager.io/cluster-issuer': name,
   })
 })
+
+test.each([
+  [{ traefik: {} }, ['200-220']],
+  [{ traefik: { address: '10.4.0.200' } }, ['201-220', '200-200']],
+  [{ traefik: { address: '10.4.0.220' } }, ['200-219', '220-220']],
+  [{ traefik: { address: '10.4.0.9' } }, ['200-220']],
+  [
+    { traefik: { address: '10.4.0.205' }, gateway: { address: '10.4.0.200' } },
+    ['201-204', '206-220', '205-205', '200-200'],
+  ],
+])('MetalLB assigns the addresses that components request last: %j', (settings, ranges) => {
+  const objects = objectsOf({ ...settings, metallb: { addresses: ['10.4.0.200-10.4.0.220'] } })
+  expect(objects.find(({ kind }) => kind === 'IPAddressPool')?.['spec']).toEqual({
+    addresses: ranges.map((range) => range.replaceAll(/\d+/g, '10.4.0.$&')),
+  })
+})
