@@ -14,7 +14,8 @@ export function readFluxStatus(objects: readonly KubeObject[], components: reado
   if (watched.length === 0) return { state: 'unknown' }
   const commit = appliedCommit(objects)
   const atCommit = commit === undefined ? {} : { commit }
-  const failed = [...watched, ...components]
+  const early = components.find((component) => awaitsComponent(component, components))
+  const failed = [...watched, ...components.filter((component) => component !== early)]
     .map((object) => ({ object, ready: conditionOf(object, 'Ready') }))
     .find(({ ready }) => ready?.status === 'False' && !isInProgress(ready))
   if (failed?.ready !== undefined)
@@ -25,10 +26,23 @@ export function readFluxStatus(objects: readonly KubeObject[], components: reado
         `${failed.object.kind} ${failed.object.metadata.name}: ${failed.ready.reason}: ${failed.ready.message}`,
       ),
     }
-  const pending = watched.find((object) => !isReconciled(object))
+  const pending = watched.find((object) => !isReconciled(object)) ?? early
   return pending === undefined
     ? { state: 'ready', ...atCommit }
     : { state: 'progressing', ...atCommit, message: describeProgress(pending) }
+}
+
+/**
+ * True if `apps` lacks a CRD or a webhook while components are still being installed. It cannot depend on them, because
+ * it holds their Secrets, so Flux retries it until they are there.
+ */
+function awaitsComponent(object: KubeObject, components: readonly KubeObject[]): boolean {
+  if (object.kind !== 'Kustomization' || object.metadata.name !== 'apps') return false
+  const message = conditionOf(object, 'Ready')?.message ?? ''
+  return (
+    /no matches for kind|failed calling webhook/.test(message) &&
+    components.some((other) => other !== object && !isReconciled(other))
+  )
 }
 
 /** Describes an object that is not ready, using its controller's message. */

@@ -123,3 +123,25 @@ test.each([
     state,
   )
 })
+
+const NO_CRD = 'Middleware/hello/redirect dry-run failed: no matches for kind "Middleware" in version "traefik.io/v1alpha1"'
+const NO_WEBHOOK = 'Certificate/hello/hello dry-run failed (InternalError): failed calling webhook "webhook.cert-manager.io"'
+
+test.each([
+  [NO_CRD, { status: 'False', reason: 'DependencyNotReady' }, 'progressing', 'apps'],
+  [NO_WEBHOOK, { status: 'Unknown', reason: 'Progressing' }, 'progressing', 'apps'],
+  [NO_CRD, { status: 'True' }, 'failed', 'apps'],
+  [NO_CRD, { status: 'False', reason: 'HealthCheckFailed' }, 'failed', 'traefik'],
+  ['kustomize build failed', { status: 'Unknown', reason: 'Progressing' }, 'failed', 'apps'],
+])("Flux's apps report '%s' while a component is %j: %s", (message, traefik, state, named) => {
+  const kustomization = (name: string, ready: object) => ({
+    apiVersion: 'kustomize.toolkit.fluxcd.io/v1',
+    kind: 'Kustomization',
+    metadata: { name },
+    status: { conditions: [{ type: 'Ready', ...ready }] },
+  })
+  const apps = kustomization('apps', { status: 'False', reason: 'ReconciliationFailed', message })
+  expect(
+    flux.readStatus([kustomization('flux-system', { status: 'True' })], [apps, kustomization('traefik', traefik)]),
+  ).toMatchObject({ state, message: expect.stringContaining(`Kustomization ${named}: `) })
+})
