@@ -124,8 +124,10 @@ test.each([
   )
 })
 
-const NO_CRD = 'Middleware/hello/redirect dry-run failed: no matches for kind "Middleware" in version "traefik.io/v1alpha1"'
-const NO_WEBHOOK = 'Certificate/hello/hello dry-run failed (InternalError): failed calling webhook "webhook.cert-manager.io"'
+const NO_CRD =
+  'Middleware/hello/redirect dry-run failed: no matches for kind "Middleware" in version "traefik.io/v1alpha1"'
+const NO_WEBHOOK =
+  'Certificate/hello/hello dry-run failed (InternalError): failed calling webhook "webhook.cert-manager.io"'
 
 test.each([
   [NO_CRD, { status: 'False', reason: 'DependencyNotReady' }, 'progressing', 'apps'],
