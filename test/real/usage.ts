@@ -17,7 +17,7 @@ const MEMORY_TOLERANCE_PERCENT = 5
  * node must be up.
  * @param components - The components of the spec that the engine installs.
  */
-export async function checkUsage(cluster: ComponentCluster, components: readonly string[]): Promise<void> {
+export async function expectUsage(cluster: ComponentCluster, components: readonly string[]): Promise<void> {
   await cluster.kubectl('run', 'crashing', `--image=${BUSYBOX}`, '--command', '--', 'false')
   await cluster.until('metrics of every node', () => memoryByNode(cluster), 2 * SECONDS)
   await checkWatch(cluster)
