@@ -26,8 +26,8 @@ export async function expectUsage(cluster: ComponentCluster, components: readonl
 }
 
 /** Each node's memory use in percent, according to `kubectl top`. */
-async function memoryByNode({ kubectl }: ComponentCluster): Promise<ReadonlyMap<string, number>> {
-  const top = await kubectl('top', 'nodes', '--no-headers')
+async function memoryByNode(cluster: ComponentCluster): Promise<ReadonlyMap<string, number>> {
+  const top = await cluster.kubectl('top', 'nodes', '--no-headers')
   expect(top).not.toContain('<unknown>')
   return new Map(top.split('\n').map((row) => [row.split(' ')[0]!, Number(/(\d+)%\s*$/.exec(row)?.[1])]))
 }
@@ -81,7 +81,8 @@ async function checkDashboard(cluster: ComponentCluster, components: readonly st
     )
     for (const [node, memory] of await memoryByNode(cluster))
       expectMemory(await rowOf(page, 'Nodes', node), /CPU \d+%, memory (\d+)%/, memory)
-    for (const name of [...components, 'flux']) expect(await rowOf(page, 'Components', name), name).toContain('healthy')
+    for (const name of [...components, 'flux']) 
+      expect({ name, row: await rowOf(page, 'Components', name) }).toEqual({ name, row: expect.stringContaining('healthy') })
   } finally {
     await page.screenshot({ path: SCREENSHOT, fullPage: true })
     console.log(`The cluster's page: ${SCREENSHOT}`)
