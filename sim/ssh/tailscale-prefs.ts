@@ -14,12 +14,15 @@ const DEFAULTS = {
   ssh: 'false',
 }
 
+/** Flags that only `tailscale set` has. `tailscale up` resets their settings without a warning. */
+const SET_ONLY = { webclient: 'false', 'auto-update': '' }
+
 /** Settings by flag name. `login-server` is empty until the first `tailscale up`. */
-export type Settings = Readonly<typeof DEFAULTS>
+export type Settings = Readonly<typeof DEFAULTS & typeof SET_ONLY>
 
 export function readSettings(host: SimHost): Settings {
   const text = host.disk.text(PREFS_FILE)
-  return text === undefined ? { ...DEFAULTS, 'login-server': '' } : (JSON.parse(text) as Settings)
+  return text === undefined ? { ...DEFAULTS, ...SET_ONLY, 'login-server': '' } : (JSON.parse(text) as Settings)
 }
 
 export function writeSettings(host: SimHost, settings: Settings | undefined): void {
@@ -32,7 +35,7 @@ export function givenSettings(words: readonly string[]): Partial<Settings> {
   return Object.fromEntries(
     words.flatMap((word) => {
       const [, name = '', value = 'true'] = /^--([^=]+)(?:=(.*))?$/.exec(word) ?? []
-      return name in DEFAULTS ? [[name, value]] : []
+      return name in DEFAULTS || name in SET_ONLY ? [[name, value]] : []
     }),
   )
 }
@@ -45,12 +48,14 @@ export function givenSettings(words: readonly string[]): Partial<Settings> {
 export function applyUpFlags(host: SimHost, words: readonly string[]): string | undefined {
   const current = readSettings(host)
   const given = givenSettings(words)
+  const unknown = Object.keys(given).find((name) => name in SET_ONLY)
+  if (unknown !== undefined) return `flag provided but not defined: -${unknown}\n`
   const missing = Object.entries(current)
-    .filter(([name, value]) => !(name in given) && value !== DEFAULTS[name as keyof Settings])
+    .filter(([name, value]) => name in DEFAULTS && !(name in given) && value !== DEFAULTS[name as keyof typeof DEFAULTS])
     .map(([name, value]) => (value === 'true' ? `--${name}` : `--${name}=${value}`))
   if (current['login-server'] !== '' && missing.length > 0)
     return `Error: changing settings via 'tailscale up' requires mentioning all\nnon-default flags. To proceed, either re-run your command with --reset or\nuse the command below to explicitly mention the current value of\nall non-default settings:\n\n\ttailscale up ${[...words, ...missing.toSorted()].join(' ')}\n\n`
-  writeSettings(host, { ...DEFAULTS, ...given })
+  writeSettings(host, { ...DEFAULTS, ...SET_ONLY, ...given })
   return undefined
 }
 
@@ -61,6 +66,8 @@ export function prefsJson(settings: Settings): string {
     RouteAll: settings['accept-routes'] === 'true',
     CorpDNS: settings['accept-dns'] === 'true',
     RunSSH: settings.ssh === 'true',
+    RunWebClient: settings.webclient === 'true',
+    AutoUpdate: { Check: true, Apply: settings['auto-update'] === '' ? null : settings['auto-update'] === 'true' },
     AdvertiseTags: null,
     Hostname: settings.hostname,
     AdvertiseRoutes: settings['advertise-routes'] === '' ? null : settings['advertise-routes'].split(','),

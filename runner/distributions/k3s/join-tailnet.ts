@@ -7,7 +7,7 @@ import { outputField, runScript, tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { TailnetKey } from '../../clients/tailnet-key.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
-import { settingFlags } from './tailnet-settings.ts'
+import { keptSettings } from './tailnet-settings.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 const INSPECT_TIMEOUT_MS = 60_000
@@ -35,6 +35,8 @@ export const joinTailnet: Action<'join-tailnet', Lan> = {
       timeoutMs: INSPECT_TIMEOUT_MS,
       signal: context.signal,
     })
+    const settings = keptSettings(prefs.stdout)
+    if (settings.lost.length > 0) throw conflictingSettings(machine, settings.lost.join(', '))
     const result = await tryScript(lan, step.target, JOIN, {
       timeoutMs: TIMEOUT_MS,
       signal: context.signal,
@@ -44,13 +46,14 @@ export const joinTailnet: Action<'join-tailnet', Lan> = {
         AUTH_KEY: key.authKey,
         LOGIN_TIMEOUT_S: String(LOGIN_TIMEOUT_S),
         LOGIN_SERVER: key.loginServer ?? '',
-        SETTINGS: settingFlags(prefs.stdout).join('\n'),
+        UP_FLAGS: settings.up.join('\n'),
+        SET_FLAGS: settings.set.join('\n'),
       },
     })
     const clean = redactor([key.authKey])
     const [stdout, stderr] = [clean(result.stdout), clean(result.stderr)]
     if (result.exit === 0) return
-    if (stderr.includes('requires mentioning all')) throw conflictingSettings(machine, stderr)
+    if (stderr.includes('requires mentioning all')) throw conflictingSettings(machine, suggestedFlags(stderr))
     // The control server's error may be about the key or about the machine.
     if (/auth ?key|API key|invalid key/i.test(stderr)) throw keyRefused(step, key, stderr)
     if ((await inspect(step, lan, context)).backendState === 'NeedsMachineAuth') throw notApproved(machine)
@@ -141,14 +144,18 @@ function assertCanLogIn({ target }: Step<'join-tailnet'>, { backendState, login 
 }
 
 /** Tailscale's error ends with the command that would keep every setting. */
-function conflictingSettings(machine: string, stderr: string): Problem {
+function suggestedFlags(stderr: string): string {
   const command = /^\s+tailscale up (.*)$/m.exec(stderr)?.[1] ?? ''
   const flags = command.split(' ').filter((flag) => !/^--(auth-key|timeout)=/.test(flag))
+  return flags.join(' ').slice(0, MAX_QUOTED_CHARS)
+}
+
+function conflictingSettings(machine: string, settings: string): Problem {
   return new Problem({
     code: 'tailnet.settings',
-    what: `Tailscale on ${machine} has settings that a login with the runner's key would reset: ${flags.join(' ').slice(0, MAX_QUOTED_CHARS)}`,
+    what: `Tailscale on ${machine} has settings that a login with the runner's key would reset: ${settings}`,
     where: machine,
-    remedy: `Log ${machine} in yourself with \`tailscale up\` and those flags, or drop them with \`tailscale logout\`. Then comment \`/slipway apply\`.`,
+    remedy: `Log ${machine} in yourself with \`tailscale up\`, and keep those settings or drop them with \`--reset\`. Then comment \`/slipway apply\`.`,
     retry: 'later',
   })
 }

@@ -1,8 +1,8 @@
 # Logs Tailscale in. The key exists on the machine only during the login, in a tmpfs file that only root can read. The
 # marker `tailnet` records that the login is Slipway's: a reset logs out again, and an expired login is renewed even
 # after keys were rejected.
-# Parameters: FENCE, MARK, INTERFACE, AUTH_KEY, LOGIN_TIMEOUT_S, LOGIN_SERVER (may be empty), SETTINGS (one flag per
-# line).
+# Parameters: FENCE, MARK, INTERFACE, AUTH_KEY, LOGIN_TIMEOUT_S, LOGIN_SERVER (may be empty), UP_FLAGS and SET_FLAGS
+# (one flag per line).
 # https://tailscale.com/kb/1241/tailscale-up
 
 set -u
@@ -18,12 +18,21 @@ set -- --auth-key="file:$key" --timeout="$LOGIN_TIMEOUT_S"s
 if [ -n "$LOGIN_SERVER" ]; then set -- "$@" --login-server="$LOGIN_SERVER"; fi
 while IFS= read -r flag; do
   if [ -n "$flag" ]; then set -- "$@" "$flag"; fi
-done <<< "$SETTINGS"
-if ! tailscale up "$@" </dev/null >&2; then
+done <<< "$UP_FLAGS"
+login=ok
+tailscale up "$@" </dev/null >&2 || login=failed
+# Even a failed login resets the settings.
+restore=ok
+if [ -n "$SET_FLAGS" ]; then
+  mapfile -t flags <<< "$SET_FLAGS"
+  tailscale set "${flags[@]}" </dev/null >/dev/null || restore=failed
+fi
+if [ "$login" = failed ]; then
   tailscale status --json --peers=false 2>/dev/null | grep -q '^[[:space:]]*"HaveNodeKey": *true' || rm -f /var/lib/slipway/tailnet
   exit 1
 fi
 rm -f "$key"
+if [ "$restore" = failed ]; then fail "logged in, but could not restore the settings: tailscale set ${flags[*]}"; fi
 for _ in $(seq 30); do
   if [ -n "$(interface_address "$INTERFACE")" ]; then break; fi
   sleep 1

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { settingFlags } from '../../../../../runner/distributions/k3s/tailnet-settings.ts'
+import { keptSettings } from '../../../../../runner/distributions/k3s/tailnet-settings.ts'
 import { readSettings, writeSettings } from '../../../../../sim/ssh/tailscale-prefs.ts'
 import { simulatedSite, CP_1, only, type Site } from '../../simulated-site.ts'
 
@@ -18,12 +18,12 @@ describe("a machine with its owner's Tailscale settings", () => {
 
   const host = () => site.world.hosts.host('cp-1')
   const join = async () => (await site.run(site.firstPlan(), only('join-tailnet'))).outcome
-  const OWN = { ssh: 'true', 'accept-dns': 'false', 'advertise-routes': '10.4.0.0/24,10.5.0.0/24' }
+  const OWN = { ssh: 'true', 'accept-dns': 'false', 'advertise-routes': '10.4.0.0/24,10.5.0.0/24', webclient: 'true', 'auto-update': 'false' }
 
   test('keeps them at the first login', async () => {
     await site.world.hosts.runAsRoot(
       'cp-1',
-      'tailscale set --ssh --accept-dns=false --advertise-routes=10.4.0.0/24,10.5.0.0/24',
+      'tailscale set --ssh --webclient --auto-update=false --accept-dns=false --advertise-routes=10.4.0.0/24,10.5.0.0/24',
     )
     expect(await join()).toEqual({ outcome: 'succeeded' })
     expect(readSettings(host())).toMatchObject(OWN)
@@ -54,9 +54,14 @@ test.each([
   ['the defaults of an older release before its first login', { ControlURL: '', RouteAll: true, NetfilterMode: 2 }, []],
   ['a value with a line break', { Hostname: 'a\n--reset' }, []],
 ])('derives the flags for %s', (_name, prefs, flags) => {
-  expect(settingFlags(JSON.stringify(prefs))).toEqual(flags)
+  expect(keptSettings(JSON.stringify(prefs)).up).toEqual(flags)
 })
 
 test('derives no flags from output that is not JSON', () => {
-  expect(settingFlags('unknown subcommand')).toEqual([])
+  expect(keptSettings('unknown subcommand')).toEqual({ up: [], set: [], lost: [] })
+})
+
+test('names the settings that no flag restores', () => {
+  const prefs = { ExitNodeID: 'nTzBx3CNTRL', AdvertiseServices: ['svc:web'], DriveShares: [{ name: 'films' }] }
+  expect(keptSettings(JSON.stringify(prefs)).lost).toEqual(['an exit node', 'advertised Services', 'Taildrive shares'])
 })
