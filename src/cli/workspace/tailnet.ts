@@ -5,6 +5,8 @@ import { Problem } from '../../core/model/problem.ts'
 
 const TIMEOUT_MS = 15_000
 const MAX_OUTPUT_BYTES = 64 * 1024 * 1024
+/** The domain of Mullvad's hundreds of exit nodes, which `tailscale status` hides unless it prints JSON. */
+const MULLVAD = '.mullvad.ts.net.'
 
 /** Part of `ipnstate.PeerStatus`. Go writes an empty list as null. */
 const Peer = z.object({
@@ -56,7 +58,7 @@ export async function tailnetMachines(
   if (status.BackendState !== 'Running')
     throw unavailable(`Tailscale is in state ${status.BackendState}`, 'Run `tailscale up`.')
   return [...(status.Self ? [status.Self] : []), ...Object.values(status.Peer ?? {})]
-    .filter(({ ShareeNode }) => !ShareeNode)
+    .filter(({ ShareeNode, DNSName }) => !ShareeNode && !DNSName.endsWith(MULLVAD))
     .map(({ HostName, DNSName, OS, TailscaleIPs, Tags, Online }) => {
       const address = TailscaleIPs?.find((one) => !one.includes(':'))
       return {

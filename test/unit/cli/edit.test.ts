@@ -255,10 +255,12 @@ describe('discover', () => {
       a: peer('nuc', '100.101.1.1'),
       b: peer('gpu-1', '100.101.1.2', { Tags: ['tag:k8s'], Online: false }),
       c: peer('guest', '100.101.1.3', { ShareeNode: true }),
+      d: peer('se-sto-wg-001', '100.101.1.4', { DNSName: 'se-sto-wg-001.mullvad.ts.net.', ExitNodeOption: true }),
     },
   }
-  async function discover(status: object, ...flags: string[]) {
-    const { folder, run } = repository()
+  const discover = (status: object, ...flags: string[]) => discoverIn(SPEC, status, ...flags)
+  async function discoverIn(spec: string, status: object, ...flags: string[]) {
+    const { folder, run } = repository(spec)
     writeFileSync(
       join(folder, 'tailscale'),
       `#!/bin/sh\n[ "$*" = "status --json" ] && echo '${JSON.stringify(status)}'\n`,
@@ -269,6 +271,13 @@ describe('discover', () => {
 
   test('shows which machines are in a cluster', async () => {
     expect((await discover(STATUS)).out).toMatch(/nuc +100\.101\.1\.1 +linux +online +home \(worker\)/)
+  })
+
+  test('knows a machine by its name only if its cluster runs over the tailnet', async () => {
+    const status = { ...STATUS, Peer: { a: peer('cp-1', '100.101.1.7') } }
+    const k3s = SPEC.replace('distribution: kubeadm', 'distribution: k3s\n    tailnet: { connection: home }')
+    expect((await discoverIn(k3s, status)).out).toMatch(/cp-1 .* home \(control-plane\)/)
+    expect((await discover(status)).out).not.toContain('home (')
   })
 
   test.each([

@@ -1,8 +1,9 @@
 import { matchesGlob } from 'node:path'
+import { distributionOf } from '../../../core/distributions/index.ts'
 import type { CommandSpec } from '../../command.ts'
 import { table } from '../../output/table.ts'
-import { clustersIn, openWorkspace, readClusters } from '../../workspace/clusters.ts'
-import { tailnetMachines } from '../../workspace/tailnet.ts'
+import { clustersIn, openWorkspace, type ParsedCluster, readClusters } from '../../workspace/clusters.ts'
+import { type TailnetMachine, tailnetMachines } from '../../workspace/tailnet.ts'
 
 interface DiscoverOptions {
   readonly online?: true
@@ -21,7 +22,7 @@ export const discover: CommandSpec<DiscoverOptions> = {
     ['--tag <tag>', 'Only machines with this Tailscale tag'],
   ],
   details:
-    'Reads `tailscale status` on this machine and scans no network. A machine belongs to a cluster if a cluster file names its tailnet address or DNS name.',
+    'Reads `tailscale status` on this machine and scans no network. A machine belongs to a cluster if a cluster file names its tailnet address or DNS name. In a cluster that runs over the tailnet, a machine with a LAN address is matched by its name.',
   output:
     '{ machines: { name: string, dnsName: string, address?: string, os: string, online: boolean, tags: string[], member?: { cluster: string, machine: string, role: string } }[] }',
   exits: { 0: 'success, even if no machine matches', 1: 'error' },
@@ -30,17 +31,8 @@ export const discover: CommandSpec<DiscoverOptions> = {
     const clusters = (await clustersIn(workspace)).length === 0 ? [] : await readClusters(workspace, [])
     for (const { file, spec } of clusters)
       if (spec === undefined) printError(`! ${file} is not valid, so its machines are shown without a cluster.\n`)
-    const members = new Map(
-      clusters.flatMap(({ cluster, spec }) =>
-        (spec?.machines ?? []).map(({ name, role, address }) => [address, { cluster, machine: name, role }] as const),
-      ),
-    )
     const tag = options.tag?.replace(/^(?!tag:)/, 'tag:')
-    const machines = (await tailnetMachines(terminal.environment))
-      .map((one) => ({
-        ...one,
-        member: members.get(one.address ?? '') ?? members.get(one.dnsName) ?? members.get(one.name),
-      }))
+    const machines = withMembers(await tailnetMachines(terminal.environment), clusters)
       .filter(({ name }) => matchesGlob(name.toLowerCase(), pattern.toLowerCase()))
       .filter(({ online, member }) => (online || !options.online) && (member === undefined || !options.unassigned))
       .filter(({ os }) => options.os === undefined || os.toLowerCase() === options.os.toLowerCase())
@@ -62,4 +54,32 @@ export const discover: CommandSpec<DiscoverOptions> = {
     print(`\nTo add one: ${invocation} node add CLUSTER NAME --host USER@ADDRESS\n`)
     return 0
   },
+}
+
+interface Member {
+  readonly cluster: string
+  readonly machine: string
+  readonly role: string
+}
+
+function withMembers(
+  listed: readonly TailnetMachine[],
+  clusters: readonly ParsedCluster[],
+): readonly (TailnetMachine & { readonly member: Member | undefined })[] {
+  const declared = clusters.flatMap(({ cluster, spec }) => {
+    if (spec?.kubernetes === undefined) return []
+    const overTailnet = distributionOf(spec).usesNodeVpn(spec.kubernetes)
+    return spec.machines.map(({ name, role, address }) => ({
+      member: { cluster, machine: name, role },
+      device: listed.find((one) => [one.address, one.dnsName, one.name].includes(address)),
+      overTailnet,
+    }))
+  })
+  // The spec has only the LAN address of a machine that the runner logged in. Tailscale names it after its hostname.
+  const loggedIn = declared.filter(({ device, overTailnet }) => overTailnet && device === undefined)
+  return listed.map((one) => {
+    const namesakes = loggedIn.filter(({ member }) => member.machine === one.name)
+    const match = declared.find(({ device }) => device === one) ?? (namesakes.length === 1 ? namesakes[0] : undefined)
+    return { ...one, member: match?.member }
+  })
 }
