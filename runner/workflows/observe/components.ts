@@ -1,7 +1,7 @@
 import { engineOf } from '../../../src/blueprint/engines.ts'
 import { valueAt } from '../../../src/core/json.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
-import { statusOf } from '../../../src/core/model/conditions.ts'
+import { conditionOf, shortMessage, statusOf } from '../../../src/core/model/conditions.ts'
 import type { WatchedObject } from '../../../src/core/model/gitops-engine.ts'
 import type { ExistingEngine } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
@@ -44,6 +44,10 @@ export async function componentHealth({ spec, engine }: Lan, kube: KubeApi): Pro
       const own = workloads.flat().filter(({ metadata }) => metadata.namespace === namespace)
       const unready = own.flatMap(describeUnready)
       if (unready.length > 0) return { name, namespace, state: 'degraded', message: unready.join(', ') }
+      // Its workloads may not exist yet.
+      const pending = objects.map((object) => conditionOf(object, 'Ready')).find((one) => one && one.status !== 'True')
+      if (pending !== undefined)
+        return { name, namespace, state: 'degraded', message: redact(shortMessage(pending.message || 'not ready')) }
       const ready = own.length === 0 ? 'no workloads' : `${own.length}/${own.length} workloads ready`
       return { name, namespace, state: 'healthy', message: ready }
     }),

@@ -113,6 +113,10 @@ test('tells degraded, missing and failed components apart', async () => {
     kubernetes: 'healthy',
     'local-path': 'failed',
   })
+  const waiting = object('Kustomization', 'flux-system', 'local-path', {
+    status: { conditions: [{ type: 'Ready', status: 'False', reason: 'DependencyNotReady', message: 'waiting' }] },
+  })
+  expect(await states(source, waiting)).toMatchObject({ 'local-path': 'degraded' })
 })
 
 test.each([
