@@ -51,7 +51,9 @@ export function applyUpFlags(host: SimHost, words: readonly string[]): string | 
   const unknown = Object.keys(given).find((name) => name in SET_ONLY)
   if (unknown !== undefined) return `flag provided but not defined: -${unknown}\n`
   const missing = Object.entries(current)
-    .filter(([name, value]) => name in DEFAULTS && !(name in given) && value !== DEFAULTS[name as keyof typeof DEFAULTS])
+    .filter(
+      ([name, value]) => name in DEFAULTS && !(name in given) && value !== DEFAULTS[name as keyof typeof DEFAULTS],
+    )
     .map(([name, value]) => (value === 'true' ? `--${name}` : `--${name}=${value}`))
   if (current['login-server'] !== '' && missing.length > 0)
     return `Error: changing settings via 'tailscale up' requires mentioning all\nnon-default flags. To proceed, either re-run your command with --reset or\nuse the command below to explicitly mention the current value of\nall non-default settings:\n\n\ttailscale up ${[...words, ...missing.toSorted()].join(' ')}\n\n`

@@ -81,8 +81,11 @@ async function checkDashboard(cluster: ComponentCluster, components: readonly st
     )
     for (const [node, memory] of await memoryByNode(cluster))
       expectMemory(await rowOf(page, 'Nodes', node), /CPU \d+%, memory (\d+)%/, memory)
-    for (const name of [...components, 'flux']) 
-      expect({ name, row: await rowOf(page, 'Components', name) }).toEqual({ name, row: expect.stringContaining('healthy') })
+    for (const name of [...components, 'flannel', 'apps'])
+      expect({ name, row: await rowOf(page, 'Components', name) }).toEqual({
+        name,
+        row: expect.stringContaining('healthy'),
+      })
   } finally {
     await page.screenshot({ path: SCREENSHOT, fullPage: true })
     console.log(`The cluster's page: ${SCREENSHOT}`)

@@ -18,7 +18,13 @@ describe("a machine with its owner's Tailscale settings", () => {
 
   const host = () => site.world.hosts.host('cp-1')
   const join = async () => (await site.run(site.firstPlan(), only('join-tailnet'))).outcome
-  const OWN = { ssh: 'true', 'accept-dns': 'false', 'advertise-routes': '10.4.0.0/24,10.5.0.0/24', webclient: 'true', 'auto-update': 'false' }
+  const OWN = {
+    ssh: 'true',
+    'accept-dns': 'false',
+    'advertise-routes': '10.4.0.0/24,10.5.0.0/24',
+    webclient: 'true',
+    'auto-update': 'false',
+  }
 
   test('keeps them at the first login', async () => {
     await site.world.hosts.runAsRoot(
