@@ -1,4 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
+import type { SimClock } from '../../clock.ts'
 import type { Login } from '../login.ts'
 import { loginEnv } from '../login.ts'
 import type { CommandResult } from '../script.ts'
@@ -117,7 +118,9 @@ const timeout: Program = async (call) => {
   const ms = Number(amount[1]) * unitMs
   const ofCaller = flags.has('--kill-after') || flags.has('-k')
   const done = new AbortController()
-  const waiting = ofCaller ? setTimeout(ms, undefined, { ref: false, signal: done.signal }) : call.host.clock.sleep(ms)
+  const waiting = ofCaller
+    ? setTimeout(ms, undefined, { ref: false, signal: done.signal })
+    : countDown(call.host.clock, ms, done.signal)
   const expiry = waiting.then(
     () => {
       timedOut = true
@@ -132,6 +135,17 @@ const timeout: Program = async (call) => {
   if (answer !== undefined) return answer
   const partial = await running
   return timedOut ? { stdout: partial.stdout, stderr: partial.stderr, exit: TIMED_OUT } : partial
+}
+
+/**
+ * Waits one simulated second at a time. On a scaled clock, a single long timer would count the simulator's own CPU time
+ * as minutes, and expire whenever the machine is busy.
+ */
+async function countDown(clock: SimClock, ms: number, signal: AbortSignal): Promise<void> {
+  for (let left = ms; left > 0; left -= 1000) {
+    await clock.sleep(Math.min(left, 1000))
+    signal.throwIfAborted()
+  }
 }
 
 /** Splits off the flags before the first positional argument; the rest belongs to the wrapped command. */
