@@ -29,6 +29,7 @@ done
 rmdir /etc/cni/before-slipway 2>/dev/null || true
 rm -f /etc/systemd/system/slipway-firewall.service /etc/modules-load.d/slipway.conf /etc/sysctl.d/90-slipway.conf \
   /etc/containerd/conf.d/slipway-folders.toml /etc/apt/sources.list.d/slipway-*.list /etc/apt/keyrings/slipway-* /var/lib/slipway/prepared || exit 1
+rm -f /etc/cloud/cloud.cfg.d/99-slipway-hostname.cfg || exit 1
 rm -f /etc/systemd/system/kubelet.service.d/50-slipway.conf /etc/systemd/system/kubelet.service.d/slipway-*.conf || exit 1
 rm -rf /etc/slipway /run/slipway || exit 1
 systemctl daemon-reload
