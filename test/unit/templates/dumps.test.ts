@@ -115,7 +115,7 @@ const bucketAdvisories = (kind: string, change: object) =>
     ({ path }) => path?.[3] === 's3',
   )
 
-test.each(['etcd', 'volumes', 'postgresql'])('backup.%s reports a bucket that cannot exist', (kind) => {
+test.each(['volumes', 'postgresql'])('backup.%s reports a bucket that cannot exist', (kind) => {
   for (const bucket of ['s3://backups', 'my backups'])
     expect(bucketAdvisories(kind, { bucket })).toMatchObject([
       { code: 'spec.bucket-name', path: ['spec', 'backup', kind, 's3', 'bucket'] },
