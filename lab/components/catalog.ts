@@ -4,6 +4,7 @@ import { certManager } from './cert-manager.ts'
 import { metallb } from './metallb.ts'
 import { pebble } from './pebble.ts'
 import { postgresql } from './postgresql.ts'
+import { tailscale, tailscaleControl } from './tailscale.ts'
 import { traefik } from './traefik.ts'
 import { valkey } from './valkey.ts'
 import { rclone } from './rclone.ts'
@@ -17,6 +18,8 @@ export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
   pebble,
   ...traefik.artifacts,
   ...postgresql.artifacts,
+  tailscale,
+  tailscaleControl,
   ...valkey.artifacts,
   //
   ...rclone.artifacts,
@@ -29,6 +32,7 @@ export const COMPONENT_DIFFERENCES: readonly string[] = [
   'MetalLB is 0.16.2 under the tag v0.16.1, without FRR.',
   'Traefik is 3.7.1 from conda-forge under the tag v3.7.11.',
   'The PostgreSQL image has 18.4 from conda-forge on Debian 12, without Barman or additional extensions.',
+  "Tailscale's test control server has a main package of ours, and tailscaled uploads no logs and maps no ports.",
   'Valkey is 8.1.1 from Debian 13 under the tag 8.1.4-alpine, with glibc instead of musl.',
   'The rclone image has the build of conda-forge and the busybox of Debian, and no CA certificates.',
   //
