@@ -133,6 +133,14 @@ function assertCanLogIn({ target }: Step<'join-tailnet'>, { backendState, login 
       remedy: `Run \`${backendState === '' ? 'systemctl enable --now tailscaled' : 'tailscale up'}\` on ${machine}, then comment \`/slipway apply\`.`,
       retry: 'later',
     })
+  // A daemon that cannot reach its control server stays in these states, although its login may be valid.
+  if (login === 'theirs' && ['NoState', 'Starting'].includes(backendState))
+    throw new Problem({
+      ...HINT,
+      what: `Tailscale on ${machine} is logged in, but has not connected to its tailnet (state ${backendState})`,
+      where: machine,
+      retry: 'later',
+    })
   if (login === 'theirs')
     throw new Problem({
       code: 'tailnet.login-ended',

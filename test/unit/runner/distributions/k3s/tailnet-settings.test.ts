@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { joinTailnet } from '../../../../../runner/distributions/k3s/join-tailnet.ts'
 import { keptSettings } from '../../../../../runner/distributions/k3s/tailnet-settings.ts'
 import { readSettings, writeSettings } from '../../../../../sim/ssh/tailscale-prefs.ts'
 import { simulatedSite, CP_1, only, type Site } from '../../simulated-site.ts'
@@ -65,6 +66,15 @@ test.each([
 
 test('derives no flags from output that is not JSON', () => {
   expect(keptSettings('unknown subcommand')).toEqual({ up: [], set: [], lost: [] })
+})
+
+test.each([
+  ['NoState', 'tailnet.join'],
+  ['NeedsLogin', 'tailnet.login-ended'],
+])("reports the owner's login in state %s as %s", async (state, code) => {
+  const run = async () => ({ exit: 0, stdout: `tailscale=yes\nstate=${state}\nlogin=theirs\n`, stderr: '' })
+  const step = { target: { machine: 'desk' }, interface: 'tailscale0' }
+  await expect(joinTailnet.apply(step as never, { remote: { run } } as never, {} as never)).rejects.toMatchObject({ code })
 })
 
 test('names the settings that no flag restores', () => {
