@@ -18,7 +18,7 @@ const FIRST_NUMBER = 11
 export interface LabTailnet<Name extends string> extends AsyncDisposable {
   readonly hosts: Readonly<Record<Name, Machine>>
   readonly loginServer: string
-  /** The only key that the control server accepts. */
+  /** The only key that the control server accepts. It wants it at every start, so a restarted tailscaled stays offline. */
   readonly authKey: string
   /** Expires the login of the machine with this Tailscale hostname. The test server can renew each login only once. */
   expire(hostname: string): Promise<void>

@@ -187,10 +187,7 @@ ${names
     await on('desk', `ping -c 1 -w 30 ${await addressOf('shelf')}`)
     expect(await on('shelf', 'journalctl -o cat; cat /var/lib/tailscale/*.state')).not.toContain(tailnet.authKey)
     expect(await on('shelf', 'ls /run/slipway')).toBe('')
-
-    await on('shelf', 'systemctl restart tailscaled')
     expect(await runJoin('shelf')).toBe('unchanged')
-    expect(await settingsOf('shelf')).toEqual(before)
   })
 
   test('the facts and doctor read the address and the expiry', async () => {

@@ -74,7 +74,9 @@ test.each([
 ])("reports the owner's login in state %s as %s", async (state, code) => {
   const run = async () => ({ exit: 0, stdout: `tailscale=yes\nstate=${state}\nlogin=theirs\n`, stderr: '' })
   const step = { target: { machine: 'desk' }, interface: 'tailscale0' }
-  await expect(joinTailnet.apply(step as never, { remote: { run } } as never, {} as never)).rejects.toMatchObject({ code })
+  await expect(joinTailnet.apply(step as never, { remote: { run } } as never, {} as never)).rejects.toMatchObject({
+    code,
+  })
 })
 
 test('names the settings that no flag restores', () => {
