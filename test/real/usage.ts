@@ -10,7 +10,7 @@ const BUSYBOX = 'docker.io/library/busybox:1.35.0'
 const SCREENSHOT = join(ARTIFACT_CACHE, 'dashboard.png')
 const SECONDS = 60
 /** The lab's nodes share two CPUs, so their load changes between samples. Their memory hardly does. */
-const MEMORY_TOLERANCE_PERCENT = 5
+const MEMORY_TOLERANCE_PERCENT = 2
 
 /**
  * Checks `status --watch` and the dashboard against metrics-server and a crashing pod, which it removes again. Every
