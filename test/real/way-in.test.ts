@@ -38,6 +38,8 @@ const WORKERS = ['w-1', 'w-2']
 /** With two backends on each of two hops, this many responses in a row leave no dead one in use. */
 const REQUESTS = 20
 const CLUSTER_SECONDS = 600
+/** curl's exit code for a certificate that it cannot verify. */
+const CURL_UNTRUSTED = 60
 
 /** One pod on each worker, which responds with the name of its node. */
 const APP = `apiVersion: v1
@@ -178,7 +180,7 @@ describe.skipIf(missing !== undefined)(`the way into a cluster${missing === unde
       writeFileSync(ca, Buffer.from(await cluster.kubectl(...secret), 'base64'))
       expect(await get(PRIVATE_HOST, ca)).toMatch(/^hello from/)
     })
-    await expect(get(PRIVATE_HOST)).rejects.toThrow('certificate')
+    await expect(get(PRIVATE_HOST)).rejects.toMatchObject({ cause: { code: CURL_UNTRUSTED } })
   })
 
   test.each([GUIDE_HOST, ROUTE_HOST])('HTTP to %s is redirected to HTTPS', async (host) => {
