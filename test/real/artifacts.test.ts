@@ -11,13 +11,8 @@ import { mirrorName, openRegistry, type Registry } from '../../lab/registry.ts'
 import { missingForArtifacts } from '../../lab/requirements.ts'
 import { debianMirror } from '../../lab/root-filesystem.ts'
 import { siteContent, type SiteContent } from '../../lab/site-content.ts'
-import {
-  ALL_ARTIFACTS,
-  UPSTREAM_DIFFERENCES,
-  DEFAULT_ARTIFACTS,
-  NODE_ARTIFACTS,
-  release,
-} from '../../lab/artifacts/catalog.ts'
+import { ALL_ARTIFACTS, UPSTREAM_DIFFERENCES, DEFAULT_ARTIFACTS, NODE_ARTIFACTS } from '../../lab/artifacts/catalog.ts'
+import { release } from '../../lab/artifacts/release.ts'
 import { registryProgram } from '../../lab/artifacts/registry.ts'
 import {
   ensureArtifacts,
