@@ -26,6 +26,10 @@ export function giteaMergeBase(
 
 const BRIEF = 'stat=false&verification=false&files=false'
 
+export function findCommit(api: GiteaApi, commit: string): Promise<z.infer<typeof Commit> | undefined> {
+  return api.find('reading a commit', Commit, `/git/commits/${encodeURIComponent(commit)}?${BRIEF}`)
+}
+
 function commitsOnlyIn(
   api: GiteaApi,
   commit: string,
@@ -37,8 +41,7 @@ function commitsOnlyIn(
 }
 
 async function findMergeBase(api: GiteaApi, a: string, b: string): Promise<string | undefined> {
-  const exists = async (commit: string): Promise<boolean> =>
-    (await api.find('reading a commit', Commit, `/git/commits/${encodeURIComponent(commit)}?${BRIEF}`)) !== undefined
+  const exists = async (commit: string): Promise<boolean> => (await findCommit(api, commit)) !== undefined
   let commits: z.infer<typeof Commit>[]
   try {
     commits = await commitsOnlyIn(api, b, a)

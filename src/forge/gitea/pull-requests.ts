@@ -1,7 +1,8 @@
 import * as z from 'zod'
 import type { ForgeReader, PullRequest, RepoRef } from '../../ports/forge.ts'
-import { Time } from './api.ts'
+import { type GiteaApi, Time } from './api.ts'
 import { type GiteaClient, User } from './client.ts'
+import { findCommit } from './merge-base.ts'
 
 /** Forgejo's `flow` for a pull request that was pushed to `refs/for/BRANCH`. */
 const AGIT_FLOW = 1
@@ -39,7 +40,8 @@ export function giteaPullRequests(
       // `head.sha` is the tip of the branch: it moves on after the merge, and a fork's may not be in this repository yet.
       const name = `refs/pull/${number}/head`
       const refs = await client.in(repo).find('reading the head of a pull request', Refs, `/git/${name}`)
-      return { ...pull, head: refs?.find(({ ref }) => ref === name)?.object.sha ?? pull.head }
+      const head = refs?.find(({ ref }) => ref === name)?.object.sha ?? pull.head
+      return withBaseBeforeMerge(client.in(repo), { ...pull, head })
     },
     async openPullRequests(repo) {
       const listed = await client.in(repo).list('open pull requests', Pull, '/pulls?state=open&sort=oldest')
@@ -54,6 +56,17 @@ export function giteaPullRequests(
         .sort((a, b) => a - b)
     },
   }
+}
+
+/**
+ * Gitea updates `merge_base` in the background. If the base branch contains the head by then, it stores the head, and
+ * the pull request seems to change nothing. The merge commit's first parent is the true base; a fast-forward has none.
+ */
+async function withBaseBeforeMerge(api: GiteaApi, pull: PullRequest): Promise<PullRequest> {
+  const { baseCommit, ...rest } = pull
+  if (baseCommit !== pull.head || pull.mergeCommit === undefined) return pull
+  const [base, ...merged] = (await findCommit(api, pull.mergeCommit))?.parents ?? []
+  return base && merged.some(({ sha }) => sha === pull.head) ? { ...rest, baseCommit: base.sha } : rest
 }
 
 export function pullOf(repo: RepoRef, pull: z.infer<typeof Pull>): PullRequest {

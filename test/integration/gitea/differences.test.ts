@@ -94,6 +94,31 @@ describe('pull requests', () => {
     expect(responses).toMatchObject([{}, [{ state: 'open' }, { state: 'open' }], [], [], {}])
     expect(await forge.mergedSince(repo, EPOCH)).toHaveLength(1)
   })
+
+  // A merge just after a push sometimes stores the head as `merge_base`. A merge outside Gitea always does.
+  test.for(['--no-ff', '--ff-only'])('the head is not the base after a merge with %s', async (style) => {
+    await as('root', 'PATCH', '', { has_pull_requests: true, allow_manual_merge: true, autodetect_manual_merge: false })
+    const base = await forge.branchHead(repo, 'main')
+    const branch = `local${style}`
+    using clone = await gitea.clone(FULL, 'ada')
+    await clone.checkout('main')
+    const head = await clone.commit({ [branch]: 'x\n' })
+    await clone.checkout('main')
+    await clone.git('merge', style, '--message', 'Merge', head)
+    const mergeCommit = await clone.git('rev-parse', 'HEAD')
+    await clone.git('push', 'origin', `${head}:refs/heads/${branch}`, 'HEAD:refs/heads/main')
+    const { number } = await as<{ number: number }>('ada', 'POST', '/pulls', {
+      title: branch,
+      base: 'main',
+      head: branch,
+    })
+    await as('ada', 'POST', `/pulls/${number}/merge`, { Do: 'manually-merged', MergeCommitID: mergeCommit })
+    expect(await as('ada', 'GET', `/pulls/${number}`)).toMatchObject({ merge_base: head })
+
+    const merged = await forge.pullRequest(repo, number)
+    expect(merged).toMatchObject({ state: 'merged', head, mergeCommit })
+    expect(merged?.baseCommit).toBe(style === '--no-ff' ? base : undefined)
+  })
 })
 
 describe('statuses', () => {
