@@ -240,7 +240,7 @@ export const RunnerConfigDocument = z.strictObject({
       helm: z
         .string()
         .optional()
-        .describe('Path to the helm binary, which renders the charts for Cilium, Fleet, and SOPS with Argo CD'),
+        .describe('Path to the helm binary, which renders the charts for Calico, Cilium, Fleet, and SOPS with Argo CD'),
     })
     .prefault({})
     .describe('External binaries that the runner uses'),

@@ -1,6 +1,6 @@
 /** A unit of background work. Tasks with the same name and key are the same task. */
 export interface Task {
-  /** The name of a definition in `app/tasks/registry.ts`. */
+  /** The name of a definition in `app/background/registry.ts`. */
   readonly name: string
   /** What the task works on, as any text. A task has no other input: it reads the current state when it runs. */
   readonly key: string

@@ -16,7 +16,7 @@ import { reconcileCluster } from './reconcile-cluster.ts'
 /** A job that ended longer ago is not published again, so that an upgrade does not edit old comments. */
 const REPUBLISH_MS = 3_600_000
 
-/** A cluster is never given up for good: its timers would be lost. */
+/** Try again an hour after the last attempt, because only these tasks set the cluster's timers. */
 const RETRY_AFTER_GIVING_UP_MS = 3_600_000
 
 /** Plans a cluster's job again, because its spec, its facts, the policy or the release may have changed. */
