@@ -25,12 +25,22 @@ export function manifest(
 export function yamlDocument(value: unknown): string {
   const doc = new Document(value, { aliasDuplicateObjects: false })
   visit(doc, {
-    Scalar(_key, node) {
-      if (typeof node.value === 'string' && needsQuotes(node.value)) node.type = 'QUOTE_DOUBLE'
+    Scalar(key, node) {
+      if (typeof node.value !== 'string') return
+      const isMergeKey = key === 'key' && node.value === '<<'
+      if (isMergeKey || node.value.search(NEEDS_ESCAPE) >= 0 || needsQuotes(node.value)) node.type = 'QUOTE_DOUBLE'
     },
   })
-  return doc.toString({ lineWidth: 0, minContentWidth: 0 })
+  return doc
+    .toString({ lineWidth: 0, minContentWidth: 0 })
+    .replaceAll(NEEDS_ESCAPE, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
+
+/**
+ * The `yaml` package prints these unescaped, even in double quotes. Helm and kubectl read U+0085, U+2028 and U+2029 as
+ * line breaks, and reject the others.
+ */
+const NEEDS_ESCAPE = /[\u007f-\u009f\u2028\u2029\ufffe\uffff]/g
 
 const quotingCache = new Map<string, boolean>()
 /** Values repeat often within a bundle. The limit bounds memory in a long-running process. */

@@ -12,14 +12,16 @@ const chart = mkdtempDisposableSync(join(tmpdir(), 'slipway-values-'))
 afterAll(() => chart.remove())
 mkdirSync(join(chart.path, 'templates'))
 writeFileSync(join(chart.path, 'Chart.yaml'), 'apiVersion: v2\nname: echo\nversion: 1.0.0\n')
-writeFileSync(join(chart.path, 'templates/values.yaml'), 'values: {{ toJson .Values }}\n')
+// Helm parses its output as YAML, which cannot hold every character that JSON can.
+writeFileSync(join(chart.path, 'templates/values.yaml'), 'values: {{ toJson .Values | b64enc }}\n')
 
 /** What a chart sees of a values file, or `undefined` if helm rejects the file. */
 function helmReads(input: string): Record<string, unknown> | undefined {
   const args = ['template', 'echo', chart.path, '--values', '-']
   const env = { HOME: chart.path, KUBECONFIG: '/dev/null' }
   const { status, stdout, stderr } = spawnSync(program('helm'), args, { input, env, encoding: 'utf8' })
-  if (status === 0) return JSON.parse(/^values: (.*)$/m.exec(stdout)![1]!) as Record<string, unknown>
+  const json = Buffer.from(/^values: (.*)$/m.exec(stdout)?.[1] ?? '', 'base64').toString()
+  if (status === 0) return JSON.parse(json) as Record<string, unknown>
   expect(stderr).toContain('failed to parse')
   return undefined
 }
@@ -94,4 +96,16 @@ test.each(['a: .inf', 'a: .NaN', '~: a'])('warns about %s, which helm rejects', 
 test('helm reads the values in a bundle as Slipway read them', () => {
   const values = SAMPLES.filter((text) => !/!!(?:binary|timestamp)/.test(text)).map((text) => slipwayReads(text).values)
   expect(helmReads(yamlDocument({ values }))).toEqual({ values })
+})
+
+test('a quoted `<<` stays a key for helm', () => {
+  const { values } = slipwayReads('a: { "<<": { k: 1 } }\nb: { "<<": text }\nc: "<<"')
+  expect(values['a']).toEqual({ '<<': { k: 1 } })
+  expect(helmReads(yamlDocument(values))).toEqual(values)
+})
+
+test.each(['0085', '2028', '2029', '007f', '009f', 'ffff'])('helm reads U+%s in a bundle as it was written', (code) => {
+  const texts = ['a#b', 'a # b', '#', 'a\\\\#', `a#\\n${'b'.repeat(40)} #\\n`].map((one) => one.replaceAll('#', `\\u${code}`))
+  const { values } = slipwayReads(texts.map((text) => `"${text}": "${text}"`).join('\n'))
+  expect(helmReads(yamlDocument(values))).toEqual(values)
 })
