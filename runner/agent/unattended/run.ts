@@ -2,10 +2,11 @@ import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { resolveVersions } from '../../../src/blueprint/versions.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/model/problem.ts'
+import { listNames } from '../../../src/core/planner/name-list.ts'
 import { windowAt } from '../../../src/core/policy/maintenance-window.ts'
 import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { planUnattended } from '../../../src/core/unattended/plan.ts'
+import { planUnattended, unlistedMachines } from '../../../src/core/unattended/plan.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import { watchEmergencyStop } from '../../state/emergency-stop.ts'
 import { lockWriter } from '../../state/writer-lock.ts'
@@ -59,15 +60,18 @@ export async function runUnattended<Lan>(context: UpdateContext<Lan>): Promise<v
 async function updateMachines<Lan>(context: UpdateContext<Lan>, run: Run): Promise<'succeeded' | 'stopped'> {
   const { mirror, enrolled, clock, store } = context
   let remaining: readonly string[] = []
+  let unlisted: readonly string[] = []
   for (;;) {
     run.signal.throwIfAborted()
     const merged = await specAt(context, await mirror(enrolled.repository).fetch())
     const closesAt = openUntil(merged, clock.now())
-    if (merged === undefined || closesAt === undefined) return complete(context, remaining, undefined)
-    const { spec, plan } = await planNext(context, run, await appliedSpec(context, merged))
+    if (merged === undefined || closesAt === undefined) return complete(context, remaining, unlisted, undefined)
+    const next = await planNext(context, run, await appliedSpec(context, merged))
+    const { spec, plan } = next
+    unlisted = next.unlisted
     remaining = machinesOf(plan)
     const [machine] = remaining
-    if (machine === undefined) return complete(context, [], closesAt)
+    if (machine === undefined) return complete(context, [], unlisted, closesAt)
 
     await using lease = await acquireLease(context, plan)
     await context.abortBackup()
@@ -81,7 +85,7 @@ async function updateMachines<Lan>(context: UpdateContext<Lan>, run: Run): Promi
       if (failure !== undefined) throw backupProblem(spec.name, failure)
     }
     execution.signal.throwIfAborted()
-    if (clock.now() >= closesAt) return complete(context, remaining, undefined)
+    if (clock.now() >= closesAt) return complete(context, remaining, unlisted, undefined)
 
     for (const step of plan.steps.filter((one) => one.machine === machine)) {
       const running = { run: log.id, machine, step: step.id }
@@ -107,7 +111,7 @@ async function planNext<Lan>(
   context: UpdateContext<Lan>,
   { done, signal }: Run,
   applied: BuiltSpec,
-): Promise<{ readonly spec: BuiltSpec; readonly plan: Plan }> {
+): Promise<{ readonly spec: BuiltSpec; readonly plan: Plan; readonly unlisted: readonly string[] }> {
   const { clock, config, enrolled, store } = context
   await using lan = await connect(context, applied, 0)
   const withinMs = done.size === 0 ? 0 : SETTLE_MS
@@ -118,13 +122,18 @@ async function planNext<Lan>(
     const drawn = blueprint(spec)
     const scope = { excluded: new Set(done), unfinished: store.read().unfinished }
     const reachable = (name: string): boolean => facts.machines[name]?.host?.reachable === true
-    for (const name of machinesOf(planUnattended(spec, drawn, facts, scope).plan).filter(reachable))
-      if ((await context.lan.probe(name, lan)).isRunnerHost) scope.excluded.add(name)
+    const unlisted = new Set(unlistedMachines(spec, facts))
+    const candidates = new Set([...machinesOf(planUnattended(spec, drawn, facts, scope).plan), ...unlisted])
+    for (const name of [...candidates].filter(reachable)) {
+      if (!(await context.lan.probe(name, lan)).isRunnerHost) continue
+      scope.excluded.add(name)
+      unlisted.delete(name)
+    }
     const { plan, blocker } = planUnattended(spec, drawn, facts, scope)
     if (blocker !== undefined) return pending(blocker.what, blocker)
     const denials = plan.steps.length === 0 ? [] : jobDenials({ plan, spec, facts }, enrolled.fullName, config)
     if (denials.length > 0) throw deniedProblem(denials, config, 'the updates')
-    return { spec, plan }
+    return { spec, plan, unlisted: [...unlisted] }
   })
 }
 
@@ -132,23 +141,40 @@ function machinesOf({ steps }: Plan): readonly string[] {
   return [...new Set(steps.flatMap(({ machine }) => machine ?? []))]
 }
 
-/** @param closesAt - The end of the current window, if nothing is left to do in it. */
+/**
+ * @param unlisted - The machines whose updates apt could not list. They delay no other machine, but the run is no success.
+ * @param closesAt - The end of the current window, if nothing is left to do in it.
+ * @throws Problem `updates.unknown`
+ */
 function complete<Lan>(
   context: UpdateContext<Lan>,
   remaining: readonly string[],
+  unlisted: readonly string[],
   closesAt: number | undefined,
 ): 'succeeded' {
   const { store } = context
   const { updated, result } = store.read()
+  if (closesAt !== undefined) store.write({ unfinished: undefined })
+  if (unlisted.length > 0) throw unlistedProblem(unlisted, updated)
   const since = currentTime(context)
   const earlier = result?.state === 'succeeded' ? result : undefined
   store.write({
     updated: [],
     result:
       updated.length === 0 ? earlier : { state: 'succeeded', since, machines: [...updated], remaining: [...remaining] },
-    ...(closesAt !== undefined && { notBefore: new Date(closesAt).toISOString(), unfinished: undefined }),
+    ...(closesAt !== undefined && { notBefore: new Date(closesAt).toISOString() }),
   })
   return 'succeeded'
+}
+
+function unlistedProblem(unlisted: readonly string[], updated: readonly string[]): Problem {
+  const others = updated.length === 0 ? '' : `; updated ${listNames(updated)}`
+  return new Problem({
+    code: 'updates.unknown',
+    what: `apt cannot list the pending updates on ${listNames(unlisted)}, so they were not installed${others}`,
+    remedy: 'Run `apt-get update` and `apt-get --simulate upgrade` there, and fix the error that they print.',
+    retry: 'later',
+  })
 }
 
 function backupProblem(cluster: string, cause: string): Problem {

@@ -4,7 +4,7 @@ import { digestSpec, finalizePlan, type Plan } from '../model/plan.ts'
 import type { ProblemFields } from '../model/problem.ts'
 import { planSnapshot } from '../planner/backup.ts'
 import { planCertificates } from '../planner/certificates.ts'
-import { isMember, type MachineView, type PlanContext } from '../planner/context.ts'
+import { getOwn, isMember, type MachineView, type PlanContext } from '../planner/context.ts'
 import { createPlanContext } from '../planner/create-context.ts'
 import { PlanDraft } from '../planner/draft.ts'
 import { machineImpacts } from '../planner/impacts.ts'
@@ -63,6 +63,13 @@ export function planUnattended(
   // Without the API, it is unknown whether anything is needed.
   const blocker = isNeeded || facts.kubernetes === undefined ? healthProblem(context, unfinished) : undefined
   return { plan, ...(blocker && { blocker }) }
+}
+
+/** The machines whose updates apt could not list, so that none are planned. Workstations update themselves. */
+export function unlistedMachines({ machines }: BuiltSpec, facts: Facts): readonly string[] {
+  return machines
+    .filter(({ name, workstation }) => workstation !== true && getOwn(facts.machines, name)?.host?.updates?.unknown)
+    .map(({ name }) => name)
 }
 
 function planMachine(context: PlanContext, draft: PlanDraft, view: MachineView, isUnfinished: boolean): void {

@@ -230,6 +230,26 @@ test('a node whose installation was interrupted stays cordoned, and comes first 
   expect(await poll()).toEqual([BACKUP, ...update('w-2'), ...update('w-1')])
 })
 
+test('updates the other nodes if apt cannot list the updates of one, and names it instead of reporting success', async () => {
+  const { hosts } = site.world
+  const broken = '/etc/apt/sources.list.d/broken.list'
+  hosts.writeFile('w-2', broken, 'deb https://packages.example.org/gone stable main\n')
+  hosts.writeFile('w-2', '/var/lib/slipway/lists', '0\n')
+  outdate('w-1')
+  outdate('w-2')
+  nextDayAt(3)
+  expect(await poll()).toEqual([BACKUP, ...update('w-1')])
+  expect(reported?.result).toMatchObject({
+    state: 'waiting',
+    problem: { code: 'updates.unknown', what: expect.stringMatching(/apt .* on w-2.* updated w-1/) },
+  })
+
+  hosts.writeFile('w-2', broken, '')
+  now += HOUR_MS
+  expect(await poll()).toEqual([BACKUP, ...update('w-2')])
+  expect(reported?.result).toMatchObject({ state: 'succeeded', machines: ['w-1', 'w-2'] })
+})
+
 test('renews certificates that expire soon', async () => {
   const { hosts } = site.world
   const ca = await readCa(hosts.readFile('cp-1', `${PKI}/etcd/ca.crt`)!, hosts.readFile('cp-1', `${PKI}/etcd/ca.key`)!)
