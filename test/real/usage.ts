@@ -18,7 +18,7 @@ const MEMORY_TOLERANCE_PERCENT = 2
  * @param components - The components of the spec that the engine installs.
  */
 export async function expectUsage(cluster: ComponentCluster, components: readonly string[]): Promise<void> {
-  // Kubernetes calls a restarted pod ready until it exits again, and the dashboard shows a single sample.
+  // Kubernetes calls a restarted pod ready until it exits again, and the dashboard lists it only after several restarts.
   await cluster.kubectl('run', 'crashing', `--image=${BUSYBOX}`, '--restart=Never', '--command', '--', 'false')
   await cluster.until('metrics of every node', () => memoryByNode(cluster), 2 * SECONDS)
   await checkWatch(cluster)

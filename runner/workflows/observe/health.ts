@@ -2,15 +2,14 @@ import { type ClusterHealth, HEALTH_LIMITS } from '../../../src/core/model/healt
 import type { Lan } from '../../lan/lan.ts'
 import { componentHealth } from './components.ts'
 import { readNodes } from './nodes.ts'
-import { listPods } from './pods.ts'
+import { listUnhealthyPods } from './pods.ts'
 
 const clip = (text: string): string => text.slice(0, HEALTH_LIMITS.text)
 
 /** The part of `status --watch` that the app may store. Pods' messages stay out, because they can quote a log. */
 export async function readHealth(lan: Lan): Promise<ClusterHealth> {
   const kube = await lan.kube()
-  const [nodes, pods, components] = await Promise.all([readNodes(kube), listPods(kube), componentHealth(lan, kube)])
-  const unhealthy = pods.filter(({ healthy }) => !healthy)
+  const [nodes, unhealthy, components] = await Promise.all([readNodes(kube), listUnhealthyPods(kube, lan.clock.now()), componentHealth(lan, kube)])
   return {
     usage: nodes
       .flatMap(({ name, cpu, memory }) =>

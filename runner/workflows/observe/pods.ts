@@ -29,9 +29,44 @@ export async function listPods(kube: KubeApi, namespace?: string): Promise<reado
   const pods = await kube.list('v1', 'Pod', namespace === undefined ? {} : { namespace })
   if (namespace !== undefined && pods.length === 0) await assertNamespace(kube, namespace)
   const superseded = supersededAttempts(pods)
+  return pods.map((pod) => ({ ...summarize(pod), ...(superseded.has(pod) && { healthy: true }) })).toSorted(byName)
+}
+
+/**
+ * Lists the unhealthy pods of all namespaces. A crash-looping pod is ready between two crashes, so a single sample also
+ * needs its restart history.
+ * @param now - Epoch milliseconds.
+ */
+export async function listUnhealthyPods(kube: KubeApi, now: number): Promise<readonly PodSummary[]> {
+  const pods = await kube.list('v1', 'Pod', {})
+  const superseded = supersededAttempts(pods)
   return pods
-    .map((pod) => ({ ...summarize(pod), ...(superseded.has(pod) && { healthy: true }) }))
-    .toSorted((a, b) => a.namespace.localeCompare(b.namespace) || a.name.localeCompare(b.name))
+    .filter((pod) => !superseded.has(pod))
+    .flatMap((pod) => {
+      const summary = summarize(pod)
+      if (!summary.healthy) return [summary]
+      return isCrashLooping(pod, now) ? [{ ...summary, status: 'Restarting', healthy: false }] : []
+    })
+    .toSorted(byName)
+}
+
+const byName = (a: PodSummary, b: PodSummary): number =>
+  a.namespace.localeCompare(b.namespace) || a.name.localeCompare(b.name)
+
+/** The kubelet resets a container's restart back-off once it has run for this long. */
+const STABLE_AFTER_MS = 10 * 60_000
+const CRASH_LOOP_RESTARTS = 3
+
+/** `restartCount` never resets and includes the node's reboots, so the previous run must have been short too. */
+function isCrashLooping(pod: KubeObject, now: number): boolean {
+  const { containerStatuses, initContainerStatuses } = statusOf(pod)
+  return [...records(containerStatuses), ...records(initContainerStatuses)].some((container) => {
+    const time = (...path: readonly string[]): number => Date.parse(text(valueAt(container, ...path)))
+    const runningMs = now - time('state', 'running', 'startedAt')
+    const previousMs = time('lastState', 'terminated', 'finishedAt') - time('lastState', 'terminated', 'startedAt')
+    const isRepeated = Number(container['restartCount']) >= CRASH_LOOP_RESTARTS
+    return isRepeated && runningMs < STABLE_AFTER_MS && previousMs < STABLE_AFTER_MS
+  })
 }
 
 /** What a CronJob (the scheduled minute) or `slipway dumps now` appends to the CronJob's name to name a Job. */

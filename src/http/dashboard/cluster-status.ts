@@ -36,7 +36,17 @@ export function clusterStatus(view: ClusterView, now: number): Status {
   if (hasStaleFacts(view, now)) return ['warn', 'No recent facts']
   if (drift) return ['warn', `Drifted (${drift.differences.length})`]
   const nodeDown = nodesOf(view).some(({ node, optional }) => !optional && node?.ready !== true)
-  return nodeDown || facts?.gitops?.status?.state === 'failed' ? ['bad', 'Degraded'] : ['good', 'Healthy']
+  const units = [facts.gitops?.status, ...(facts.health?.components ?? [])]
+  if (nodeDown || units.some((unit) => unit?.state === 'failed')) return ['bad', 'Degraded']
+  const pods = countUnhealthyPods(view)
+  return pods > 0 ? ['warn', `Unhealthy pods (${pods})`] : ['good', 'Healthy']
+}
+
+/** An optional machine may be off, so its pods do not count then. */
+function countUnhealthyPods(view: ClusterView): number {
+  const { unhealthyPods = [], unhealthyPodCount = 0 } = view.facts?.facts.health ?? {}
+  const offline = nodesOf(view).filter(({ node, optional }) => optional && node?.ready !== true)
+  return unhealthyPodCount - unhealthyPods.filter(({ node }) => offline.some(({ name }) => name === node)).length
 }
 
 export function hasStaleFacts({ facts }: ClusterView, now: number): boolean {

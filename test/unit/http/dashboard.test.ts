@@ -1,4 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import type { ClusterView } from '../../../src/app/dashboard/clusters.ts'
+import { clusterStatus } from '../../../src/http/dashboard/cluster-status.ts'
 import { type ClusterDocument, type FactsDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
 import { storeFacts } from '../../../src/app/runner-api/upload-facts.ts'
 import { indexRun } from '../../../src/app/jobs/run-index.ts'
@@ -317,4 +319,36 @@ test('shows usage, unhealthy pods and the health of each unit, which change no p
   expect(row('helmrelease/db')).toContain('suspended')
   expect(row('shop/web-0')).toContain('CrashLoopBackOff')
   expect(html).toContain('And 2 more')
+})
+
+const POD = { namespace: 'shop', name: 'web-0', status: 'CrashLoopBackOff', restarts: 7 }
+const unit = (state: 'healthy' | 'failed') => ({ name: 'helmrelease/db', namespace: 'shop', state, message: '' })
+
+test.each([
+  ['Healthy', { components: [unit('healthy')] }],
+  ['Degraded', { components: [unit('failed')] }],
+  ['Unhealthy pods (3)', { unhealthyPods: [POD], unhealthyPodCount: 3 }],
+])('the badge says "%s" for the health %j', async (badge, reported) => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  await merged(h)
+  const facts = await finishRun(h, runner)
+  const health = { usage: [], unhealthyPods: [], unhealthyPodCount: 0, components: [], ...reported }
+  await runner.facts({ ...facts, takenAt: await h.app.store.now(), health })
+  const ada = visitor(h)
+  await ada.signIn()
+  expect(await ada.text('/')).toContain(badge)
+})
+
+test.each([
+  [false, 'Healthy'],
+  [true, 'Unhealthy pods (1)'],
+])('with an unhealthy pod on an optional machine whose node has ready: %s, the badge says "%s"', (ready, badge) => {
+  const health = { unhealthyPods: [{ ...POD, node: 'desk' }], unhealthyPodCount: 1, components: [] }
+  const view = {
+    document: {},
+    spec: { machines: [{ name: 'desk', role: 'worker', optional: true }] },
+    facts: { receivedAt: new Date(0).toISOString(), facts: { kubernetes: { nodes: { desk: { ready } } }, health } },
+  }
+  expect(clusterStatus(view as unknown as ClusterView, 0)[1]).toBe(badge)
 })

@@ -7,6 +7,7 @@ import { engineSync } from '../../../runner/workflows/diagnose/checks/engine-syn
 import { gpus } from '../../../runner/workflows/diagnose/checks/gpus.ts'
 import { sops } from '../../../runner/workflows/diagnose/checks/sops.ts'
 import { componentHealth } from '../../../runner/workflows/observe/components.ts'
+import { readHealth } from '../../../runner/workflows/observe/health.ts'
 import { listPods } from '../../../runner/workflows/observe/pods.ts'
 import { flux } from '../../../flux/index.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
@@ -66,6 +67,28 @@ test.each([
   expect(await listPods(kubeWith(object('Pod', 'default', 'web', { status: reported })))).toMatchObject([
     { status, healthy },
   ])
+})
+
+const minutesAgo = (minutes: number) => new Date(lan.clock.now() - minutes * 60_000).toISOString()
+
+test.each([
+  ['keeps failing', { restartCount: 5, runningFor: 0, ranFor: 1 }, ['Restarting']],
+  ['has failed once', { restartCount: 1, runningFor: 0, ranFor: 1 }, []],
+  ['has recovered', { restartCount: 5, runningFor: 10, ranFor: 1 }, []],
+  ["was restarted by its node's weekly reboots", { restartCount: 5, runningFor: 0, ranFor: 10_000 }, []],
+])('the dashboard lists a ready pod whose container %s: %j as %j', async (_, history, listed) => {
+  const { restartCount, runningFor, ranFor } = history
+  const terminated = { exitCode: 1, startedAt: minutesAgo(runningFor + ranFor), finishedAt: minutesAgo(runningFor) }
+  const state = { running: { startedAt: minutesAgo(runningFor) } }
+  const status = {
+    phase: 'Running',
+    conditions: [{ type: 'Ready', status: 'True' }],
+    containerStatuses: [{ name: 'a', ready: true, restartCount, state, lastState: { terminated } }],
+  }
+  const kube = kubeWith(object('Pod', 'default', 'web', { status }))
+  const health = await readHealth({ ...lan, kube: async () => kube })
+  expect(health.unhealthyPods.map((pod) => pod.status)).toEqual(listed)
+  expect(await listPods(kube)).toMatchObject([{ status: 'Running', healthy: true }])
 })
 
 const attempt = (job: string, minute: number, phase: string, namespace = 'db', annotations = {}): KubeObject => {
