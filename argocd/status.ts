@@ -1,5 +1,5 @@
 import type { KubeObject } from '../src/core/model/component.ts'
-import { conditionOf, isRecord, messageField, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
+import { conditionOf, isRecord, lacksCrdOrWebhook, messageField, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
 import type { EngineFetch, DecryptionStatus } from '../src/core/model/gitops-engine.ts'
 import type { EngineStatus } from '../src/core/model/facts.ts'
 import { SOPS_OPERATOR_KIND } from '../src/core/sops-operator.ts'
@@ -25,13 +25,19 @@ export function readArgocdStatus(objects: readonly KubeObject[], components: rea
     text(metadata.annotations?.[WAITS_FOR])
       .split(',')
       .some((name) => unhealthy.has(name))
-  const failed = components
+  const failures = components
     .filter((component) => !isBlocked(component))
     .map((component) => ({ name: component.metadata.name, ...statusOfApplication(component) }))
-    .find(({ state }) => state === 'failed')
+    .filter(({ state }) => state === 'failed')
+  // `apps` cannot depend on the components, because it holds their Secrets, so Argo CD retries it until they are there.
+  // The Applications of later sync waves do not exist until the root is ready.
+  const isInstalling = rootStatus.state !== 'ready' || [...unhealthy].some((name) => name !== 'apps')
+  const early = failures.find(({ name, message = '' }) => isInstalling && name === 'apps' && lacksCrdOrWebhook(message))
+  const failed = failures.find((failure) => failure !== early) ?? early
   if (failed === undefined) return rootStatus
   const atCommit = rootStatus.commit === undefined ? {} : { commit: rootStatus.commit }
-  return { state: 'failed', ...atCommit, message: shortMessage(`Application ${failed.name}: ${failed.message ?? ''}`) }
+  const message = shortMessage(`Application ${failed.name}: ${failed.message ?? ''}`)
+  return { state: failed === early ? 'progressing' : 'failed', ...atCommit, message }
 }
 
 const isHealthy = (application: KubeObject): boolean => record(statusOf(application)['health'])['status'] === 'Healthy'

@@ -34,7 +34,7 @@ export function fetchNow({ gitops }: ClusterSpec, stamp: string, live: KubeObjec
 }
 
 /** The name of a component's Fleet bundle. It must be stable, because `dependsOn` refers to it. */
-export const fleetBundleName = (component: Component): string => `slipway-${component.name}`
+export const fleetBundleName = (component: Pick<Component, 'name'>): string => `slipway-${component.name}`
 
 /** The paths of a component's directory and its `fleet.yaml`. */
 export function bundlePaths(

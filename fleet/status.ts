@@ -1,8 +1,8 @@
 import type { KubeObject } from '../src/core/model/component.ts'
-import { conditionOf, isRecord, messageField, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
+import { conditionOf, isRecord, lacksCrdOrWebhook, messageField, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
 import type { EngineFetch } from '../src/core/model/gitops-engine.ts'
 import type { EngineStatus } from '../src/core/model/facts.ts'
-import { POLLED_BEFORE } from './objects.ts'
+import { fleetBundleName, POLLED_BEFORE } from './objects.ts'
 
 /**
  * Derives the sync status from the GitRepo and, if given, its BundleDeployments, because the GitRepo's counts lag by
@@ -27,7 +27,7 @@ export function readFleetStatus(objects: readonly KubeObject[], deployments: rea
   const summary = isRecord(status['summary']) ? status['summary'] : {}
   const ready = conditionOf(repo, 'Ready')
   const failure = failureOf(summary, ready?.message)
-  if (failure !== undefined) return { state: 'failed', ...atCommit, message: shortMessage(failure) }
+  if (failure !== undefined) return { state: failure.state, ...atCommit, message: shortMessage(failure.message) }
   const spec = isRecord(repo['spec']) ? repo['spec'] : {}
   const bundles = Array.isArray(spec['bundles']) ? spec['bundles'].length : 0
   // The Git job finishes before the bundles that it created are deployed.
@@ -82,14 +82,23 @@ function isBlockedByDependency(deployment: KubeObject, all: readonly KubeObject[
  * those are filtered by message. It lists only the first ten bundles that are not ready.
  * @see rancher/fleet, internal/cmd/agent/deployer/deployer.go (checkDependency)
  */
-function failureOf(summary: Readonly<Record<string, unknown>>, message?: string): string | undefined {
+function failureOf(summary: Readonly<Record<string, unknown>>, message?: string): { readonly state: 'failed' | 'progressing'; readonly message: string } | undefined {
   if (Number(summary['errApplied'] ?? 0) === 0) return undefined
   const listed: readonly unknown[] = Array.isArray(summary['nonReadyResources']) ? summary['nonReadyResources'] : []
-  const unapplied = listed.filter(isRecord).filter(({ bundleState }) => bundleState === 'ErrApplied')
-  if (unapplied.length === 0) return message ?? 'a bundle could not be applied'
-  const failed = unapplied.find((bundle) => !DEPENDENCY_ERROR.test(text(bundle['message'])))
-  return failed && `${text(failed['name'])}: ${text(failed['message'])}`
+  const bundles = listed.filter(isRecord)
+  const unapplied = bundles.filter(({ bundleState }) => bundleState === 'ErrApplied')
+  if (unapplied.length === 0) return { state: 'failed', message: message ?? 'a bundle could not be applied' }
+  const failures = unapplied.filter((bundle) => !DEPENDENCY_ERROR.test(text(bundle['message'])))
+  // `apps` cannot depend on the components, because it holds their Secrets, so Fleet retries it until they are there.
+  const isInstalling = bundles.some(({ name, bundleState }) => name !== APPS && bundleState !== 'Modified')
+  const early = failures.find((one) => isInstalling && one['name'] === APPS && lacksCrdOrWebhook(text(one['message'])))
+  const failed = failures.find((one) => one !== early) ?? early
+  if (failed === undefined) return undefined
+  const state = failed === early ? 'progressing' : 'failed'
+  return { state, message: `${text(failed['name'])}: ${text(failed['message'])}` }
 }
+
+const APPS = fleetBundleName({ name: 'apps' })
 
 const DEPENDENCY_ERROR = /^(?:dependent bundle\(s\) are not ready|list bundledeployments: no bundles matching)/
 

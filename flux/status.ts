@@ -1,5 +1,5 @@
 import type { KubeObject } from '../src/core/model/component.ts'
-import { conditionOf, isRecord, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
+import { conditionOf, isRecord, lacksCrdOrWebhook, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
 import type { EngineFetch, DecryptionStatus } from '../src/core/model/gitops-engine.ts'
 import type { EngineStatus } from '../src/core/model/facts.ts'
 import { NAMESPACE, REQUESTED, SYNC } from './objects.ts'
@@ -40,7 +40,7 @@ function awaitsComponent(object: KubeObject, components: readonly KubeObject[]):
   if (object.kind !== 'Kustomization' || object.metadata.name !== 'apps') return false
   const message = conditionOf(object, 'Ready')?.message ?? ''
   return (
-    /no matches for kind|failed calling webhook/.test(message) &&
+    lacksCrdOrWebhook(message) &&
     components.some((other) => other !== object && !isReconciled(other))
   )
 }

@@ -43,3 +43,8 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
 export function text(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
+
+/** True if an apply failed for want of a CRD or a webhook, which a component may be about to install. */
+export function lacksCrdOrWebhook(message: string): boolean {
+  return /no matches for kind|could not find the requested resource|failed calling webhook/.test(message)
+}

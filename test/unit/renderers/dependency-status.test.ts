@@ -147,3 +147,43 @@ test.each([
     flux.readStatus([kustomization('flux-system', { status: 'True' })], [apps, kustomization('traefik', traefik)]),
   ).toMatchObject({ state, message: expect.stringContaining(`Kustomization ${named}: `) })
 })
+
+/** As kubectl and Helm word it, from k8s.io/cli-runtime. */
+const NO_MAPPING =
+  'resource mapping not found for name: "redirect" namespace: "hello" from "": no matches for kind "Middleware" in version "traefik.io/v1alpha1"\nensure CRDs are installed first'
+const NO_RESOURCE = 'the server could not find the requested resource'
+
+test.each([
+  [NO_MAPPING, 'Healthy', 'Progressing', 'progressing', 'apps'],
+  [NO_RESOURCE, 'Healthy', 'Missing', 'progressing', 'apps'],
+  [NO_WEBHOOK, 'Healthy', 'Progressing', 'progressing', 'apps'],
+  // A later sync wave has not created its Applications yet.
+  [NO_MAPPING, 'Progressing', 'Healthy', 'progressing', 'apps'],
+  [NO_MAPPING, 'Healthy', 'Healthy', 'failed', 'apps'],
+  [NO_MAPPING, 'Healthy', 'Degraded', 'failed', 'cert-manager'],
+  ['field is immutable', 'Healthy', 'Progressing', 'failed', 'apps'],
+])("Argo CD's apps report %j while the root is %s and a component %s: %s", (reason, root, other, state, named) => {
+  const message = `one or more objects failed to apply, reason: ${reason}. Retrying attempt #3 at 2:04AM.`
+  const apps = application('apps', { ...refused, operationState: { phase: 'Running', message } })
+  expect(
+    argocd.readStatus(
+      [{ ...application('apps', synced(root)), metadata: { name: 'slipway' } }],
+      [apps, application('cert-manager', synced(other))],
+    ),
+  ).toMatchObject({ state, message: expect.stringContaining(`Application ${named}: `) })
+})
+
+test.each([
+  [NO_MAPPING, [WAITS], 'progressing', 'apps'],
+  [NO_WEBHOOK, [{ bundleState: 'NotReady' }], 'progressing', 'apps'],
+  [NO_MAPPING, [], 'failed', 'apps'],
+  [NO_MAPPING, [{ bundleState: 'Modified' }], 'failed', 'apps'],
+  [NO_MAPPING, [{ bundleState: 'ErrApplied', message: 'chart not found' }], 'failed', '1'],
+  ['field is immutable', [WAITS], 'failed', 'apps'],
+])("Fleet's apps report %j beside the bundles %j: %s", (message, others, state, named) => {
+  const apps = { name: 'slipway-apps', bundleState: 'ErrApplied', message }
+  expect(fleet.readStatus([gitRepo([apps, ...others])])).toMatchObject({
+    state,
+    message: expect.stringContaining(`slipway-${named}: `),
+  })
+})
