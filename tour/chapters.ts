@@ -74,7 +74,7 @@ export async function runChapters(site: TourEnvironment, screen: Screen, engine:
   await site.runner.kill()
   site.runner = await site.startRunner()
   const resumed = await runComment(site, second.number, screen, ended, inProgress)
-  screen.quote(`comment by Slipway on #${second.number}`, commentLines(resumed.body, 'All steps so far'))
+  screen.quote(`comment by Slipway on #${second.number}`, commentLines(resumed.body, 'All steps'))
   check(/: done/.test(resumed.body), 'the restarted runner did not finish the job', resumed.body)
   await showNodes(site, screen)
   const after = await countKubeadmRuns(site)

@@ -137,26 +137,26 @@ function section(run: ClusterRunReport, now: number, full: boolean, prefix: Pull
       break
     case 'running':
       if (offlineSince(job, now) !== undefined) {
-        parts.push(...offlineParagraphs(run, job), allSteps(job.progress, full))
+        parts.push(...offlineParagraphs(run, job), allSteps(job, full))
         break
       }
-      parts.push(progressLines(job.progress, now), allSteps(job.progress, full))
+      parts.push(progressLines(job.progress, now), allSteps(job, full))
       if (job.progress.lastSeq === 0) parts.push('The runner has claimed the job and is verifying the plan.')
       break
     case 'stopped':
-      parts.push(...failureParagraphs(run, job.problem, job.progress, prefix), allSteps(job.progress, full))
+      parts.push(...failureParagraphs(run, job.problem, job.progress, prefix), allSteps(job, full))
       break
     case 'succeeded':
       parts.push(
         [...resultRows(run), ...job.notes.map((note) => `- ${plainText(note, MAX_PROBLEM_TEXT)}`)].join('\n'),
-        allSteps(job.progress, full),
+        allSteps(job, full),
       )
       break
     case 'cancelled':
       parts.push(
         `Cancelled by ${plainText(job.by)}. Completed steps are kept.`,
         '**Next:** comment `/slipway apply` to resume.',
-        allSteps(job.progress, full),
+        allSteps(job, full),
       )
       break
     case 'superseded':
@@ -272,13 +272,14 @@ function doneLine({ step, outcome, tookMs }: Progress['done'][number]): string {
 }
 
 /** A collapsed list of all finished steps. Omitted if the comment would be too long. */
-function allSteps({ done: finished, failed }: Progress, full: boolean): string {
+function allSteps({ state, progress }: Extract<Job, { progress: Progress }>, full: boolean): string {
+  const { done: finished, failed } = progress
   if (!full || finished.length === 0) return ''
   const lines = [
     ...finished.map(doneLine),
     ...failed.map(({ step, problem }) => `✖ ${inlineCode(step)}: ${plainText(problem.what)}`),
   ]
-  return folded('All steps so far', lines.map((line) => `- ${line}`).join('\n'))
+  return folded(state === 'succeeded' ? 'All steps' : 'All steps so far', lines.map((line) => `- ${line}`).join('\n'))
 }
 
 function failureParagraphs(
