@@ -1,5 +1,13 @@
 import type { KubeObject } from '../src/core/model/component.ts'
-import { conditionOf, isRecord, lacksCrdOrWebhook, messageField, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
+import {
+  conditionOf,
+  isRecord,
+  lacksCrdOrWebhook,
+  messageField,
+  shortMessage,
+  statusOf,
+  text,
+} from '../src/core/model/conditions.ts'
 import type { EngineFetch, DecryptionStatus } from '../src/core/model/gitops-engine.ts'
 import type { EngineStatus } from '../src/core/model/facts.ts'
 import { SOPS_OPERATOR_KIND } from '../src/core/sops-operator.ts'

@@ -1,5 +1,13 @@
 import type { KubeObject } from '../src/core/model/component.ts'
-import { conditionOf, isRecord, lacksCrdOrWebhook, messageField, shortMessage, statusOf, text } from '../src/core/model/conditions.ts'
+import {
+  conditionOf,
+  isRecord,
+  lacksCrdOrWebhook,
+  messageField,
+  shortMessage,
+  statusOf,
+  text,
+} from '../src/core/model/conditions.ts'
 import type { EngineFetch } from '../src/core/model/gitops-engine.ts'
 import type { EngineStatus } from '../src/core/model/facts.ts'
 import { fleetBundleName, POLLED_BEFORE } from './objects.ts'
@@ -82,7 +90,10 @@ function isBlockedByDependency(deployment: KubeObject, all: readonly KubeObject[
  * those are filtered by message. It lists only the first ten bundles that are not ready.
  * @see rancher/fleet, internal/cmd/agent/deployer/deployer.go (checkDependency)
  */
-function failureOf(summary: Readonly<Record<string, unknown>>, message?: string): { readonly state: 'failed' | 'progressing'; readonly message: string } | undefined {
+function failureOf(
+  summary: Readonly<Record<string, unknown>>,
+  message?: string,
+): { readonly state: 'failed' | 'progressing'; readonly message: string } | undefined {
   if (Number(summary['errApplied'] ?? 0) === 0) return undefined
   const listed: readonly unknown[] = Array.isArray(summary['nonReadyResources']) ? summary['nonReadyResources'] : []
   const bundles = listed.filter(isRecord)

@@ -39,10 +39,7 @@ export function readFluxStatus(objects: readonly KubeObject[], components: reado
 function awaitsComponent(object: KubeObject, components: readonly KubeObject[]): boolean {
   if (object.kind !== 'Kustomization' || object.metadata.name !== 'apps') return false
   const message = conditionOf(object, 'Ready')?.message ?? ''
-  return (
-    lacksCrdOrWebhook(message) &&
-    components.some((other) => other !== object && !isReconciled(other))
-  )
+  return lacksCrdOrWebhook(message) && components.some((other) => other !== object && !isReconciled(other))
 }
 
 /** Describes an object that is not ready, using its controller's message. */

@@ -9,7 +9,11 @@ const clip = (text: string): string => text.slice(0, HEALTH_LIMITS.text)
 /** The part of `status --watch` that the app may store. Pods' messages stay out, because they can quote a log. */
 export async function readHealth(lan: Lan): Promise<ClusterHealth> {
   const kube = await lan.kube()
-  const [nodes, unhealthy, components] = await Promise.all([readNodes(kube), listUnhealthyPods(kube, lan.clock.now()), componentHealth(lan, kube)])
+  const [nodes, unhealthy, components] = await Promise.all([
+    readNodes(kube),
+    listUnhealthyPods(kube, lan.clock.now()),
+    componentHealth(lan, kube),
+  ])
   return {
     usage: nodes
       .flatMap(({ name, cpu, memory }) =>

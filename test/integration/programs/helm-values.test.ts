@@ -105,7 +105,9 @@ test('a quoted `<<` stays a key for helm', () => {
 })
 
 test.each(['0085', '2028', '2029', '007f', '009f', 'ffff'])('helm reads U+%s in a bundle as it was written', (code) => {
-  const texts = ['a#b', 'a # b', '#', 'a\\\\#', `a#\\n${'b'.repeat(40)} #\\n`].map((one) => one.replaceAll('#', `\\u${code}`))
+  const texts = ['a#b', 'a # b', '#', 'a\\\\#', `a#\\n${'b'.repeat(40)} #\\n`].map((one) =>
+    one.replaceAll('#', `\\u${code}`),
+  )
   const { values } = slipwayReads(texts.map((text) => `"${text}": "${text}"`).join('\n'))
   expect(helmReads(yamlDocument(values))).toEqual(values)
 })
