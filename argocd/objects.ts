@@ -3,6 +3,7 @@ import type { ChartSource, Component, KubeObject, Values } from '../src/core/mod
 import { gitopsDirectory } from '../src/core/layout.ts'
 import { yamlDocument } from '../src/core/manifest.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
+import { isAlteredByKustomize } from '../src/core/spec/helm-yaml.ts'
 import { GATES_WAVE, type Wave } from './waves.ts'
 
 export const NAMESPACE = 'argocd'
@@ -106,15 +107,20 @@ function chartSource(component: Component, source: ChartSource): Readonly<Record
 
 /**
  * Argo CD stores a running sync's source with a JSON merge patch, which drops every `null` from `valuesObject`. Values
- * with one are therefore passed as text.
+ * with one are therefore passed as text, like those that Kustomize would alter in the Application.
  * @see https://github.com/argoproj/argo-cd/issues/16312
  */
 function helmValues(values: Values): Readonly<Record<string, unknown>> {
-  return hasNull(values) ? { values: yamlDocument(values) } : { valuesObject: values }
+  return needsText(values) ? { values: yamlDocument(values) } : { valuesObject: values }
 }
 
-function hasNull(value: unknown): boolean {
-  return value === null || (typeof value === 'object' && Object.values(value).some(hasNull))
+function needsText(value: unknown): boolean {
+  if (value === null) return true
+  if (typeof value === 'string') return isAlteredByKustomize(value, 'value')
+  return (
+    typeof value === 'object' &&
+    Object.entries(value).some(([key, inner]) => isAlteredByKustomize(key, 'key') || needsText(inner))
+  )
 }
 
 function gitSource(spec: ClusterSpec, path: string): Readonly<Record<string, unknown>> {

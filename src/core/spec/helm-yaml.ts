@@ -47,6 +47,7 @@ export function valueDifference(node: Scalar, value: unknown): Difference | unde
       what: 'Helm reads this tagged value as a string, and Slipway does not',
       remedy: 'Write it in quotes, without the tag',
     }
+  if (typeof value === 'string' && isAlteredByKustomize(value, 'value')) return ALTERED_BY_KUSTOMIZE
   if (typeof value !== 'string' || !isResolved(node)) return undefined
   if (NOT_FINITE.test(value))
     return { what: `\`${value}\` is a string here, but Helm rejects it in a values file`, remedy: 'Quote it' }
@@ -65,6 +66,7 @@ export function valueDifference(node: Scalar, value: unknown): Difference | unde
 
 /** Helm resolves a key like a value and prints the result, while Slipway keeps its text. */
 export function keyDifference(node: Scalar, key: string): Difference | undefined {
+  if (isAlteredByKustomize(key, 'key')) return ALTERED_BY_KUSTOMIZE
   if (!isResolved(node)) return undefined
   if (node.value === null) return { what: 'Helm rejects a null key in a values file', remedy: 'Quote the key' }
   const read = helmBoolean(key) ?? helmNumber(key)
@@ -73,6 +75,16 @@ export function keyDifference(node: Scalar, key: string): Difference | undefined
     what: `the key \`${key}\` stays as written here, but becomes \`${read}\` in a Helm values file`,
     remedy: 'Quote the key',
   }
+}
+
+/** Kustomize drops a `<<` key even if it is quoted, and turns U+0085 into a space even if it is escaped. */
+export function isAlteredByKustomize(text: string, role: 'key' | 'value'): boolean {
+  return text.includes('\u0085') || (role === 'key' && text === '<<')
+}
+
+const ALTERED_BY_KUSTOMIZE: Difference = {
+  what: 'with Flux, a quoted `<<` key or the character U+0085 does not reach the chart, because Kustomize alters it',
+  remedy: 'Remove it if the cluster uses Flux',
 }
 
 /** go-yaml 2 applies `<<` where it stands, so it overwrites the keys above it. */

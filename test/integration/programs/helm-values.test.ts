@@ -111,3 +111,24 @@ test.each(['0085', '2028', '2029', '007f', '009f', 'ffff'])('helm reads U+%s in 
   const { values } = slipwayReads(texts.map((text) => `"${text}": "${text}"`).join('\n'))
   expect(helmReads(yamlDocument(values))).toEqual(values)
 })
+
+test.each([
+  ['"<<": a', true],
+  ['a: "b\\Nc"', true],
+  ['"b\\Nc": a', true],
+  ['a: "<<"', false],
+  ['a: "b \\L c \\P d"', false],
+])('there is a warning about %s only if kustomize alters it: %s', (text, isAltered) => {
+  const { values, warnings } = slipwayReads(text)
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'slipway-values-'))
+  const release = {
+    apiVersion: 'helm.toolkit.fluxcd.io/v2',
+    kind: 'HelmRelease',
+    metadata: { name: 'a' },
+    spec: { values },
+  }
+  writeFileSync(join(directory.path, 'release.yaml'), yamlDocument(release))
+  writeFileSync(join(directory.path, 'kustomization.yaml'), 'resources: [release.yaml]\n')
+  const { stdout } = spawnSync(program('kustomize'), ['build', directory.path], { encoding: 'utf8' })
+  expect([!isDeepStrictEqual(helmReads(stdout), release), warnings.length > 0]).toEqual([isAltered, isAltered])
+})

@@ -138,7 +138,10 @@ charts:
     ['{ limits: { cpu: null }, id: "0X1F" }', { values: 'limits:\n  cpu: null\nid: "0X1F"\n' }],
     ['{ list: [{ a: null }] }', { values: 'list:\n  - a: null\n' }],
     ['{ limits: { cpu: "null" } }', { valuesObject: { limits: { cpu: 'null' } } }],
-  ])('Argo CD gets the values %s as text only if they have a null', (given, helm) => {
+    ['{ a: { "<<": b } }', { values: 'a:\n  "<<": b\n' }],
+    ['{ a: ["b\\Nc"] }', { values: 'a:\n  - "b\\u0085c"\n' }],
+    ['{ a: "<<" }', { valuesObject: { a: '<<' } }],
+  ])('Argo CD gets the values %s as text only if it would alter the object', (given, helm) => {
     const chart = `{ repository: 'https://c.example', version: 1.0.0, values: ${given} }`
     const [db] = documents(specWith(`charts: { db: ${chart} }\ngitops: { engine: argocd }`), 'components/db.yaml')
     expect(db).toHaveProperty('spec.source.helm', { releaseName: 'db', ...helm })
