@@ -20,7 +20,12 @@ export const systemClock: Clock = {
 
 const systemRandom: Random = {
   bytes: (length) => randomBytes(length),
-  id: () => randomBytes(18).toString('base64url'),
+  id: () => idFrom(randomBytes(18)),
+}
+
+/** Base64url, except that a leading `-` is replaced: a command would take the ID for an option. */
+export function idFrom(bytes: Buffer): string {
+  return bytes.toString('base64url').replace(/^-/, 'A')
 }
 
 /** What differs between Node and Cloudflare Workers. `store` is the adapter itself. */
