@@ -85,7 +85,8 @@ async function updateMachines<Lan>(context: UpdateContext<Lan>, run: Run): Promi
       if (failure !== undefined) throw backupProblem(spec.name, failure)
     }
     execution.signal.throwIfAborted()
-    if (clock.now() >= closesAt) return complete(context, remaining, unlisted, undefined)
+    // The next window may have opened when this one closed.
+    if (openUntil(merged, clock.now()) === undefined) return complete(context, remaining, unlisted, undefined)
 
     for (const step of plan.steps.filter((one) => one.machine === machine)) {
       const running = { run: log.id, machine, step: step.id }

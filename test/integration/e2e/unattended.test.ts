@@ -32,6 +32,7 @@ const SOURCES = '/etc/apt/sources.list.d/debian.sources'
 const PKI = '/etc/kubernetes/pki'
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const NIGHTLY = "unattended: true, window: { from: '02:00', to: '05:00' }"
+const ALWAYS = "unattended: true, window: { from: '00:00', to: '00:00' }"
 const BACKUP = 'snapshot-etcd/home'
 const update = (name: string) => ['drain-node', 'update-packages', 'uncordon-node'].map((kind) => `${kind}/${name}`)
 
@@ -271,6 +272,14 @@ test("skips the runner's own host, and keeps reporting its updates", async () =>
   host('w-1').bootId = bootId
 })
 
+test('continues past midnight if the next window follows at once', async () => {
+  await push({ [FILE]: specWith(ALWAYS) })
+  nextDayAt(23)
+  // The run calls this between its two checks of the window.
+  const abortBackup = async () => void (now += 2 * HOUR_MS)
+  expect(await poll({ abortBackup })).toEqual([BACKUP, ...update('w-1')])
+})
+
 test('leaves a detached cluster alone', async () => {
   outdate('w-1')
   const released = { kubernetes: false, machines: [] }
@@ -283,7 +292,6 @@ test('leaves a detached cluster alone', async () => {
 })
 
 test('the running agent reboots a control plane for a new kernel, with no pull request', async () => {
-  await push({ [FILE]: specWith("unattended: true, window: { from: '00:00', to: '00:00' }") })
   outdate('cp-1', 'linux-image-cloud-amd64')
   const { bootId } = host('cp-1')
   store().write({ result: undefined, notBefore: undefined })
