@@ -22,6 +22,7 @@ import { openScreen } from '../../tour/screen.ts'
 import { startEnvironment } from '../../tour/environment.ts'
 import { initialFiles, runChapters } from '../../tour/chapters.ts'
 import { appEnvironment } from '../support/app-environment.ts'
+import { freePort } from '../support/free-port.ts'
 import { slipway, temporaryRepository } from '../unit/cli/console.ts'
 import { installFromTarball, run, snapshotRepository, userEnvironment } from '../support/installed-package.ts'
 
@@ -199,7 +200,7 @@ describe('the installed tarball', () => {
   // The tour also kills the runner with SIGKILL, so its successor starts only if no orphan holds the lock.
   test.each(['github', 'gitlab'] as const)('runs the tour as app and runner on %s', async (forge) => {
     const folder = subdirectory(forge)
-    const site = await startEnvironment({ forge, folder, port: 0, command }, ROOT, initialFiles)
+    const site = await startEnvironment({ forge, folder, port: await freePort(), command }, ROOT, initialFiles)
     let transcript = ''
     try {
       const screen = openScreen({ isTTY: false, columns: 120, write: (text: string) => (transcript += text) }, true)

@@ -1,6 +1,4 @@
-import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { scaledClock } from '../../sim/clock.ts'
@@ -8,6 +6,7 @@ import { simGithub } from '../../sim/github/server.ts'
 import { simWorld } from '../../sim/lan-world/world.ts'
 import { yamlDocument } from '../../src/core/manifest.ts'
 import { newSigningKey } from '../../src/secrets/signing.ts'
+import { freePort } from '../support/free-port.ts'
 import { temporaryRepository } from '../unit/cli/console.ts'
 import { type SlipwayProcess, startSlipway } from './release.ts'
 
@@ -160,11 +159,4 @@ export async function upgradeSite() {
       checkout[Symbol.dispose]()
     },
   }
-}
-
-/** The app must keep its address across restarts, so it cannot listen on port 0. */
-async function freePort(): Promise<number> {
-  await using server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  return (server.address() as AddressInfo).port
 }

@@ -1,9 +1,6 @@
-import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
+import { freePorts } from '../../lab/free-ports.ts'
 
-/** A port that is free now, for a program that cannot choose one itself. */
+/** A port for a program that cannot choose one itself, or that must keep it across a restart. */
 export async function freePort(address = '127.0.0.1'): Promise<number> {
-  await using server = createServer().listen(0, address)
-  await once(server, 'listening')
-  return (server.address() as AddressInfo).port
+  return (await freePorts(address, 1))[0]!
 }

@@ -8,9 +8,9 @@ import { simGitlab } from '../../../sim/gitlab/server.ts'
 import { readConfig } from '../../../src/entry/config.ts'
 import { serve } from '../../../src/entry/node.ts'
 import { newSigningKey } from '../../../src/secrets/signing.ts'
-import { freePort } from '../../../tour/environment.ts'
 import { appEnvironment } from '../../support/app-environment.ts'
 import { collectedLog } from '../../support/collected-log.ts'
+import { freePort } from '../../support/free-port.ts'
 import { homeSpec } from '../../unit/app/harness.ts'
 import { BROWSER_TIMEOUT_MS, launchBrowser } from './browser.ts'
 
@@ -49,7 +49,7 @@ const FORGES = {
 }
 
 test.each(['GitHub', 'GitLab'] as const)('users sign in with %s and see only their repositories', async (name) => {
-  const host = `127.0.0.1:${await freePort(0)}`
+  const host = `127.0.0.1:${await freePort()}`
   const url = `http://${host}`
   const started = await FORGES[name](url, mkdtempSync(join(tmpdir(), 'slipway-dashboard-')))
   await using forge = started.forge

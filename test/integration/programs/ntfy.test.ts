@@ -1,15 +1,11 @@
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { type AddressInfo, createServer } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { destinationsFrom } from '../../../src/notify/index.ts'
+import { freePort } from '../../support/free-port.ts'
 import { program } from './program.ts'
 
 test('a real ntfy server stores a notification as plain text', async () => {
-  const probe = createServer().listen(0, '127.0.0.1')
-  await once(probe, 'listening')
-  const address = `127.0.0.1:${(probe.address() as AddressInfo).port}`
-  await once(probe.close(), 'close')
+  const address = `127.0.0.1:${await freePort()}`
   const server = spawn(program('ntfy'), ['serve', '--listen-http', address], { stdio: 'ignore' })
   onTestFinished(() => void server.kill())
   await vi.waitFor(() => fetch(`http://${address}/v1/health`), { timeout: 60_000, interval: 200 })

@@ -11,6 +11,7 @@ import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { probePod } from '../../../runner/workflows/probes/probe.ts'
 import { createIdentity, issueCertificate } from '../../../sim/certificate.ts'
+import { freePort } from '../../support/free-port.ts'
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../../support/postgres-server.ts'
 import { program } from './program.ts'
 
@@ -64,9 +65,7 @@ test('PostgreSQL: writes a row, leaves nothing behind and never drops an existin
 })
 
 test('Valkey: writes a key, and reports a wrong password and a stopped server', async () => {
-  const placeholder = createServer()
-  const PORT = String(await listen(placeholder))
-  await placeholder[Symbol.asyncDispose]()
+  const PORT = String(await freePort())
   const env = { HOST: '127.0.0.1', PORT, REDISCLI_AUTH: 'secret' }
   expect(await run('valkey', env)).toContain('Connection refused')
   using server = spawn(program('redis-server'), ['-'])

@@ -11,6 +11,7 @@ import { afterAll, beforeAll } from 'vitest'
 import { parse } from 'yaml'
 import { bundleWorker, WORKERD_OPTIONS } from '../../../scripts/bundle-worker.ts'
 import type { Log } from '../../../src/ports/log.ts'
+import { freePort } from '../../support/free-port.ts'
 import type { Usage } from './metered-object.ts'
 
 const require = createRequire(import.meta.url)
@@ -72,7 +73,8 @@ export async function startWorkerd(
     writeFileSync(join(directory, 'config.capnp'), workerdConfig(wrangler, modules, settings))
 
   deploy(firstSettings)
-  let { child, port } = await serve(directory, 0, log, flags)
+  const port = await freePort()
+  let child = await serve(directory, port, log, flags)
   const url = `http://127.0.0.1:${port}`
   const kill = async (): Promise<void> => {
     if (child.kill('SIGKILL')) await once(child, 'close')
@@ -86,7 +88,7 @@ export async function startWorkerd(
     async restart(settings) {
       await kill()
       if (settings !== undefined) deploy(settings)
-      ;({ child, port } = await serve(directory, port, log, flags))
+      child = await serve(directory, port, log, flags)
     },
     usage: async () => (await (await fetch(`${url}/test/usage`)).json()) as Usage,
     stop,
@@ -133,12 +135,7 @@ const config :Workerd.Config = (
 );`
 }
 
-function serve(
-  directory: string,
-  port: number,
-  log: Log,
-  flags: readonly string[],
-): Promise<{ child: ChildProcess; port: number }> {
+function serve(directory: string, port: number, log: Log, flags: readonly string[]): Promise<ChildProcess> {
   const args = ['serve', 'config.capnp', `--socket-addr=http=127.0.0.1:${port}`, '--control-fd=3', ...flags]
   const child = spawn(WORKERD, args, { cwd: directory, stdio: ['ignore', 'pipe', 'pipe', 'pipe'] })
   const lines = (fd: number) => createInterface({ input: child.stdio[fd] as Readable })
@@ -148,8 +145,8 @@ function serve(
   return new Promise((resolve, reject) => {
     lines(3).on('line', (line) => {
       // The inspector reports its port too.
-      const listening = JSON.parse(line) as { readonly socket?: string; readonly port: number }
-      if (listening.socket === 'http') resolve({ child, port: listening.port })
+      const listening = JSON.parse(line) as { readonly socket?: string }
+      if (listening.socket === 'http') resolve(child)
     })
     child.once('error', reject).once('close', () => reject(new Error(`workerd did not start: ${errors}`)))
   })
