@@ -47,9 +47,11 @@ async function readCertificate(
     return { fingerprint: socket.getPeerCertificate().fingerprint256, trusted: socket.authorized }
   } catch (error) {
     const reason = error instanceof Error && error.name !== 'AbortError' ? error.message : 'timed out'
+    // This is how OpenSSL reports a response that is not TLS.
+    const isPlain = reason.includes('wrong version number')
     throw new Problem({
       code: 'proxmox.unreachable',
-      what: `cannot connect to ${url}: ${reason}`,
+      what: `cannot connect to ${url}: ${isPlain ? 'that port does not use HTTPS' : reason}`,
       remedy: "Use the address of Proxmox's web interface, on a machine that can reach it.",
       retry: 'later',
     })

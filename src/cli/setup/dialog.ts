@@ -93,6 +93,8 @@ export function openDialog(
     (log: (text: string) => void, sign: string) =>
     (text: string): void =>
       interactive ? log(wrap(visible(text), terminal.columns - GUTTER_COLUMNS)) : write(`${sign}${visible(text)}\n`)
+  // Otherwise Ctrl-D closes the input without ending the prompt, and the process exits with status 0.
+  clack.updateSettings({ aliases: { '\u0004': 'cancel' } })
   if (interactive) clack.intro(title)
   return {
     interactive,
@@ -102,7 +104,9 @@ export function openDialog(
       if (!interactive) throw missingAnswer(message, flag)
       return ask({ message, flag }, validate, async () => {
         const prompt = { message, initialValue: saved.get(message) ?? initial ?? '', placeholder: example ?? '' }
-        const text = answered(await clack.text({ ...prompt, validate: (text = '') => validate(text.trim()) })).trim()
+        const text = unquote(
+          answered(await clack.text({ ...prompt, validate: (text = '') => validate(unquote(text)) })),
+        )
         saved.set(message, text === initial ? undefined : text)
         return text
       })
@@ -166,6 +170,11 @@ export function openDialog(
 function wrap(text: string, columns: number): string {
   if (columns < 20) return text
   return text.replaceAll(new RegExp(`(?=.{${columns + 1}})(.{1,${columns}}|\\S+) `, 'g'), '$1\n')
+}
+
+/** Terminals put quotes around the path of a dropped file, and no shell removes them from an answer. */
+function unquote(text: string): string {
+  return text.trim().replace(/^(['"])([^'"]*)\1$/, '$2')
 }
 
 function checked(source: string, answer: string, validate: Validate): string {

@@ -3,6 +3,8 @@ import { STARTER } from '../../../templates/starters/cluster.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/spec/ipv4.ts'
+import { addressSpelling, interfaceSpelling } from '../../core/spec/normalize/names.ts'
+import type { Spelling } from '../../core/spec/normalize/spelling.ts'
 import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
 import { takenStarterAddress, takenVmIds } from '../init/free-ranges.ts'
@@ -73,13 +75,13 @@ export async function proposeProxmoxCluster(
     dialog.info(
       `The VMs need ${MACHINES} consecutive addresses on ${bridge}${subnet}. They must be unused and outside the DHCP range.`,
     )
-  const firstAddress = await dialog.text({
+  const typedAddress = await dialog.text({
     message: 'Which is the first address?',
     flag: '--first-address',
     given: options.firstAddress,
     example: '192.168.1.21/24',
     validate(text) {
-      const first = parseInterface(text)
+      const first = parseInterface(canonical(interfaceSpelling, text))
       if (first === undefined) return 'must be an address with a prefix length, such as 192.168.1.21/24'
       const taken = takenStarterAddress(first.address, others, [...placements.addresses, network?.gateway ?? ''])
       return (
@@ -87,6 +89,7 @@ export async function proposeProxmoxCluster(
       )
     },
   })
+  const firstAddress = canonical(interfaceSpelling, typedAddress)
   if (options.vlan === undefined && network?.cidr !== undefined && !isInSubnet(firstAddress, network.cidr))
     dialog.warn(
       `${firstAddress} is outside the subnet of ${bridge}, where ${node} has ${network.cidr}. Unless that bridge carries both subnets, the VMs will be unreachable: correct their addresses and gateway, or set a VLAN.`,
@@ -96,7 +99,8 @@ export async function proposeProxmoxCluster(
     flag: '--gateway',
     given: options.gateway,
     initial: likelyGateway(firstAddress, network?.gateway),
-    validate: (text) => (parseAddress(text) === undefined ? 'must be an IPv4 address' : undefined),
+    validate: (text) =>
+      parseAddress(canonical(addressSpelling, text)) === undefined ? 'must be an IPv4 address' : undefined,
   })
   const firstId = await dialog.text({
     message: `Which is the first of ${MACHINES} free VM ids?`,
@@ -112,9 +116,15 @@ export async function proposeProxmoxCluster(
     ...(imageStorage && { imageStorage }),
     bridge,
     firstAddress,
-    gateway,
+    gateway: canonical(addressSpelling, gateway),
     firstId,
   }
+}
+
+/** An answer may be spelled in any way that the cluster file accepts. */
+function canonical(spelling: Spelling, text: string): string {
+  const value = spelling.read(text)
+  return typeof value === 'string' ? value : text
 }
 
 /** The node of each worker: that of the control plane, or another one if it has no room left. */

@@ -1,8 +1,9 @@
 import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { type Keystore, type ProxmoxConnection, type RunnerConfig, siteKey } from '../../../runner/index.ts'
 import { STARTER } from '../../../templates/starters/cluster.ts'
 import { starterPolicy } from '../../../templates/starters/repository.ts'
-import { POLICY_FILE, yamlNames } from '../../core/layout.ts'
+import { clusterFile, POLICY_FILE, yamlNames } from '../../core/layout.ts'
 import { Problem } from '../../core/model/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
@@ -14,7 +15,7 @@ import { importIntoSetup } from './import/setup-dialog.ts'
 import { chooseMaintenanceWindow } from './maintenance-window.ts'
 import { proposeProxmoxCluster } from './proxmox-cluster.ts'
 import { connectProxmox } from './proxmox-connection.ts'
-import type { SetupContext } from './site.ts'
+import { isUntracked, type SetupContext } from './site.ts'
 import { writeRunnerFile } from './write-runner-file.ts'
 
 /** Writes whichever of the policy, the cluster and `runner.yaml` is missing. */
@@ -47,13 +48,15 @@ export async function writeRepositoryFiles(
     (machine) =>
       `${machine.name.padEnd(5)} ${machine.address}${machine.kind === 'vm' ? `  VM ${machine.vmid} on ${machine.node}` : ''}`,
   )
-  if (runner === undefined && present.includes(name))
+  const { root } = workspace.copy
+  if (runner === undefined && present.includes(name) && !(await isUntracked(root, clusterFile(name))))
     dialog.warn(
       `If ${name} is already running and its runner was lost, continue with: ${call.invocation} recover ${name}`,
     )
   dialog.done(`Cluster ${name}:\n${machines.join('\n')}`)
   if (written.length > 0) dialog.done(`Wrote ${summarize(written)}`)
-  if (written.includes(RECOVERY_FILE))
+  // The run that wrote the key may have been interrupted before this warning.
+  if (existsSync(join(root, RECOVERY_FILE)))
     dialog.warn(`${RECOVERY_FILE} decrypts all secrets and backups. Move it to a safe place off this machine.`)
   if (runner === undefined && spec.machines.some(({ kind }) => kind === 'host')) await authorizeKey(dialog, keys)
   return { spec, written }

@@ -27,27 +27,42 @@ export async function withRoomToGrow(
   if (last === undefined || provider === undefined || connection === undefined) return allow
   await using survey = proxmoxSetup.openSurvey(provider.connection, connection, site.proxy)
   // `doctor` runs next, and reports what is wrong with Proxmox.
-  const { nodes, addresses } = await survey.placements(provider).catch((error: unknown) => {
-    if (!(error instanceof Problem)) throw error
-    return { nodes: [], addresses: [] }
-  })
+  const { nodes, addresses } = (await survey.placements(provider).catch(ignoreProblem)) ?? { nodes: [], addresses: [] }
+  const ids: number[] = []
+  for (let spare = 0; spare < SPARE_VMS; spare++) {
+    const next = (ids.at(-1) ?? last.vmid) + 1
+    // Without nodes, Proxmox has just failed, and every request would wait for it again.
+    const free = nodes.length === 0 ? undefined : await survey.firstFreeId(next, 1, []).catch(ignoreProblem)
+    ids.push(free ?? next)
+  }
   const hosts: string[] = []
   for (let spare = 0; spare < SPARE_VMS; spare++)
     hosts.push(...(freeAddressNear(last, [spec], [...addresses, ...hosts])?.split('/', 1) ?? []))
-  const vmids = `${last.vmid + 1}-${last.vmid + SPARE_VMS}`
+  const vmids = toRanges(ids)
   site.dialog.info(
-    `runner.yaml leaves room for more VMs: ids ${vmids}${hosts.length === 0 ? '' : ` and addresses ${hosts.join(', ')}`}. Remove any address that DHCP or another device uses.`,
+    `runner.yaml leaves room for more VMs: ids ${vmids.join(', ')}${hosts.length === 0 ? '' : ` and addresses ${hosts.join(', ')}`}. Remove any address that DHCP or another device uses.`,
   )
   const extended = (list: string, more: readonly string[]): readonly (string | number)[] => [
     ...new Set([...(allow[list] ?? []), ...more]),
   ]
   return {
     ...allow,
-    vmids: extended('vmids', [vmids]),
+    vmids: extended('vmids', vmids),
     nodes: extended(
       'nodes',
       nodes.map(({ name }) => name),
     ),
     hosts: extended('hosts', hosts),
   }
+}
+
+function ignoreProblem(error: unknown): undefined {
+  if (!(error instanceof Problem)) throw error
+  return undefined
+}
+
+/** Writes the ascending ids 404, 406, 407 as `404` and `406-407`. */
+function toRanges(ids: readonly number[]): readonly string[] {
+  const ends = ids.filter((id) => !ids.includes(id + 1))
+  return ids.filter((id) => !ids.includes(id - 1)).map((id, i) => (id === ends[i] ? `${id}` : `${id}-${ends[i]}`))
 }

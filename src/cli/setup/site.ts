@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { resolve, sep } from 'node:path'
 import { fileKeystore, type Keystore, type RunnerConfig } from '../../../runner/index.ts'
 import { Problem } from '../../core/model/problem.ts'
+import { gitLine } from '../../forge/local/git.ts'
 import { noOrigin } from '../../forge/local/index.ts'
 import { writeOriginRecord } from '../../forge/local/origin-record.ts'
 import type { RemoteAddress } from '../../forge/local/remote-address.ts'
@@ -70,4 +71,9 @@ export async function connectApp(
   await writeOriginRecord(root, await connectForge(call, dialog, settings, origin))
   await createAppSecrets(keys, settings)
   return settings
+}
+
+/** True for a file that was never added to Git, such as one that an interrupted setup wrote. */
+export async function isUntracked(root: string, file: string): Promise<boolean> {
+  return (await gitLine(root, 'ls-files', '--others', '--', file)) === file
 }

@@ -150,7 +150,7 @@ test('setup asks again for each wrong answer, and for no other', async () => {
     ['web address', retype(`${url}/house/homelab/-/merge_requests?state=all`)],
     ['Who adds deploy keys', '\r'],
     ['SSH host keys', retype('~')],
-    ['SSH host keys', retype('~/known_hosts')],
+    ['SSH host keys', retype("'~/known_hosts' ")],
     ['GitLab token', 'glpat-wrong\r'],
     ['GitLab token', `${token}\r`],
     ['work alone', '\r'],
@@ -165,8 +165,8 @@ test('setup asks again for each wrong answer, and for no other', async () => {
     ['Which node', '\r'],
     ['first address', retype('10.4.0.254/24')],
     ['gateway', '\r'],
-    ['first address', retype('10.4.0.11/24')],
-    ['gateway', '\r'],
+    ['first address', retype('10.4.0.11 / 255.255.255.0')],
+    ['gateway', retype('10.4.0.1/24')],
     ['security updates', retype('sun 02:00-05:00')],
     ['backups', '\r'],
   ])
@@ -174,6 +174,8 @@ test('setup asks again for each wrong answer, and for no other', async () => {
   const { status, out, err } = await slipway(place.folder, ['setup', '--forge', 'gitlab'], options)
   expect([typed.unasked, err, status]).toEqual([[], '', 0])
   expect(typed.screen()).toContain('does not respond like GitLab')
+  expect(typed.screen()).toContain('does not use HTTPS')
+  expect(place.read('clusters/home/cluster.yaml')).toMatch(/gateway: 10\.4\.0\.1\s.*address: 10\.4\.0\.11\/24\s/s)
   expect(out.split('Token:')).toHaveLength(place.read('.slipway/prepare-proxmox.sh').split('Token:').length)
   expect(typed.screen() + out).not.toContain(token)
   expect(existsSync(place.path('.slipway/setup-answers.json'))).toBe(false)
@@ -197,6 +199,43 @@ test('an interrupted setup offers the earlier answers, and has saved no token', 
   expect(typed.unasked).toEqual([])
   expect(place.read('.slipway/up.env')).toContain('SLIPWAY_DEPLOY_KEYS=manual')
   expect(place.read('.slipway/setup-answers.json')).not.toContain('glpat')
+})
+
+test('Ctrl-D cancels setup', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  typedAnswers([['Where should the app run?', '\u0004']])
+  expect(await slipway(place.folder, ['setup'], { answers: [] })).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('setup.cancelled'),
+  })
+})
+
+test('a resumed setup warns about the recovery key, and suggests `recover` only for a committed cluster', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  expect(await place.problem([...proxmox(), '--window', 'soon'])).toMatchObject({ code: 'cli.option' })
+  const resumed = await place.setup(proxmox())
+  expect(resumed.out).toContain('recovery.agekey decrypts all secrets')
+  expect(resumed.out).not.toContain('recover home')
+
+  place.git('add', '.')
+  place.git('commit', '-m', 'Add the cluster')
+  for (const name of ['runner.yaml', '.slipway/recovery.agekey']) rmSync(place.path(name))
+  const later = await place.setup(proxmox())
+  expect(later.out).toContain('recover home')
+  expect(later.out).not.toContain('recovery.agekey decrypts all secrets')
+})
+
+test('the room to grow in runner.yaml leaves out the ids of other VMs', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  for (const vmid of [404, 405, 407]) {
+    world.proxmox.control.addVm({ vmid, node: 'pve1' })
+    onTestFinished(() => world.proxmox.control.removeVm(vmid))
+  }
+  await place.setup(proxmox())
+  expect(readRunnerConfig(place.path('runner.yaml')).allow.vmids).toEqual(['401', '402', '403', '406', '408-413'])
 })
 
 test('setup asks again for the address of GitHub Enterprise Server, and for hosts', async () => {

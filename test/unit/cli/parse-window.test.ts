@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest'
+import { parseWindow } from '../../../src/cli/setup/parse-window.ts'
+
+test.each([
+  ['Sat 2-4am', ['sat'], '02:00', '04:00'],
+  ['every Sunday from 2 AM to 4:30 AM UTC', ['sun'], '02:00', '04:30'],
+  ['fri and sat 11-2am', ['fri', 'sat'], '23:00', '02:00'],
+  ['weekends 10pm-2', ['sat', 'sun'], '22:00', '02:00'],
+  ['weekdays 12am-12pm', ['mon', 'tue', 'wed', 'thu', 'fri'], '00:00', '12:00'],
+  ['Sun to Tue 1:00-3pm', ['sun', 'mon', 'tue'], '13:00', '15:00'],
+  ['sun 01:00-3pm', ['sun'], '01:00', '15:00'],
+  ['every day 22-4', [], '22:00', '04:00'],
+  ['02.30 – 05.00', [], '02:30', '05:00'],
+  ['sat 2:00-1:00', ['sat'], '02:00', '01:00'],
+])('reads the window "%s"', (text, days, from, to) => {
+  expect(parseWindow(text)).toEqual({ days, from, to })
+})
+
+test.each(['sun 2-5', 'sun 14pm-16pm', '24:00-02:00', '22:00-24:30', '2:60-4:00', 'sun 2am', 'sat 2-4am CET', 'sat'])(
+  'rejects the window "%s"',
+  (text) => {
+    expect(parseWindow(text)).toBeUndefined()
+  },
+)
