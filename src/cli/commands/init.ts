@@ -82,7 +82,7 @@ export const init: CommandSpec<InitOptions> = {
     )
     const target = (path: string): string => writablePath(copy.root, path)
     const sopsBefore = existsSync(target('.sops.yaml')) ? readFileSync(target('.sops.yaml'), 'utf8') : undefined
-    const recovery = await recoveryOf(options.recovery, others, sopsBefore !== undefined)
+    const recovery = await recoveryOf(name, options.recovery, others, sopsBefore)
     const text = starter.cluster(recovery?.recipients)
     const existingName = (usual: string): string => yamlNames(usual).find((path) => existsSync(target(path))) ?? usual
     const file = existingName(clusterFile(name))

@@ -7,12 +7,14 @@ import { invalidOption } from './invalid-option.ts'
 
 /**
  * The recovery recipients for the new cluster's backups and secrets: the one passed, else those of another cluster's
- * backups, else a new key pair if there is no `.sops.yaml` yet.
+ * backups, else the one that an earlier `init` of this cluster put in `.sops.yaml`, else a new key pair if there is no
+ * such file yet.
  */
 export async function recoveryOf(
+  name: string,
   given: string | undefined,
   others: readonly ParsedCluster[],
-  present: boolean,
+  sops: string | undefined,
 ): Promise<{ readonly recipients: readonly string[]; readonly identity?: string } | undefined> {
   if (given !== undefined) {
     if (/^age1[02-9ac-hj-np-z]{58}$/.test(given)) return { recipients: [given] }
@@ -24,7 +26,10 @@ export async function recoveryOf(
   }
   const stored = others.flatMap(({ spec }) => spec?.backup?.etcd ?? [])[0]
   if (stored !== undefined) return { recipients: stored.recipients }
-  if (present) return undefined
+  if (sops !== undefined) {
+    const earlier = sops.match(/age1\w+/g)?.find((recipient) => sops.includes(sopsRule(name, [recipient])))
+    return earlier === undefined ? undefined : { recipients: [earlier] }
+  }
   const pair = await newAgeKey()
   return { recipients: [pair.recipient], identity: `# public key: ${pair.recipient}\n${pair.identity}\n` }
 }

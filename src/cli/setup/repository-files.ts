@@ -162,7 +162,7 @@ async function chooseMachines(
 
 /** Runs `slipway init`, and returns the paths that it wrote. Only its errors and warnings are shown. */
 async function runInit(
-  { call, dialog }: SetupContext,
+  { call, dialog, runner }: SetupContext,
   name: string,
   machines: InitOptions,
 ): Promise<readonly string[]> {
@@ -182,7 +182,9 @@ async function runInit(
     },
     print: (text) => {
       output += text
-      if (text.startsWith('\n! ') && !text.includes(RECOVERY_FILE)) dialog.warn(text.slice(3).trim())
+      // Setup warns about the recovery key itself, and a runner.yaml that it writes allows the cluster.
+      const isHandled = text.includes(RECOVERY_FILE) || (runner === undefined && text.includes('your runner.yaml'))
+      if (text.startsWith('\n! ') && !isHandled) dialog.warn(text.slice(3).trim())
     },
     json: (result) => void (files = (result['files'] as typeof files | undefined) ?? []),
   })

@@ -227,6 +227,17 @@ test('a resumed setup warns about the recovery key, and suggests `recover` only 
   expect(later.out).not.toContain('recovery.agekey decrypts all secrets')
 })
 
+test('a cluster that is deleted and set up again has backups for the same recovery key', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  await place.setup(proxmox())
+  const before = place.read('clusters/home/cluster.yaml')
+  for (const name of ['clusters', 'runner.yaml']) rmSync(place.path(name), { recursive: true })
+  const again = await place.setup(proxmox())
+  expect(place.read('clusters/home/cluster.yaml')).toBe(before)
+  expect(again.out).not.toContain('does not allow home')
+})
+
 test('the room to grow in runner.yaml leaves out the ids of other VMs', async () => {
   await using forge = await simGitlab()
   using place = await site(forge)
