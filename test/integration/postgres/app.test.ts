@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { bundle, ROOT } from '../../../scripts/bundle.ts'
+import type { SimPullRequest } from '../../../sim/forge.ts'
 import { FILE, REPOSITORY, serveInProcess, siteWithApp } from '../../e2e/environment.ts'
 import { appStory } from '../../support/app-story.ts'
 import { type PostgresServer, sql, startPostgres } from '../../support/postgres-server.ts'
@@ -32,23 +33,27 @@ test('two bundled replicas neither lose nor duplicate work when one is killed an
     startReplicas(join(directory, 'bin/slipway.js'), { ...settings, SLIPWAY_DATABASE: url }, log),
   )
   const replicas = site.serving
-  const openPulls = async (round: string) => {
-    const opened = []
-    for (let index = 0; index < PULL_REQUESTS; index += 1)
-      opened.push(await site.openPullRequest({ [FILE]: `# ${round} ${index}\n${site.spec}` }))
-    return opened
-  }
-  const tasksRunning = (): Promise<unknown> =>
-    site.until('tasks to run', async () =>
-      (await sql(url, `SELECT 1 FROM slipway_tasks.job WHERE state = 'active'`)).at(1),
-    )
   const comments = async (number: number, topic: string) =>
     (await site.forge.comments(REPOSITORY, number)).filter(({ body }) => body.includes(`slipway:${topic}`))
+  /** Returns while two tasks run. They can start and end between two polls, and then more pull requests follow. */
+  const openPullsUntilBusy = async (round: string) => {
+    const opened: SimPullRequest[] = []
+    await site.until('tasks to run', async () => {
+      const last = opened.at(-1)
+      if (last === undefined || (await comments(last.number, 'plan')).length > 0)
+        for (let count = 0; count < PULL_REQUESTS; count += 1)
+          opened.push(await site.openPullRequest({ [FILE]: `# ${round} ${opened.length}\n${site.spec}` }))
+      return (await sql(url, `SELECT 1 FROM slipway_tasks.job WHERE state = 'active'`)).at(1)
+    })
+    return opened
+  }
   site.startRunner()
 
-  const [first] = await Promise.all([openPulls('kill'), tasksRunning().then(replicas.killOne)])
+  const first = await openPullsUntilBusy('kill')
+  await replicas.killOne()
   await replicas.addOne()
-  const [second] = await Promise.all([openPulls('crash'), tasksRunning().then(() => server.crash())])
+  const second = await openPullsUntilBusy('crash')
+  await server.crash()
   expect((await fetch(`${replicas.url}/healthz`)).status).toBe(503)
   await server.start()
   const pulls = [...first, ...second]
