@@ -1,4 +1,5 @@
 import {
+  backupRemedy,
   type BackupState,
   describeBackup,
   describeDump,
@@ -67,12 +68,13 @@ export function driftEvent(cluster: string, { since, differences, remedy }: Curr
 }
 
 export function backupEvent(cluster: string, backup: BackupState): Event | undefined {
-  if (!backup.overdue && !backup.uncopied) return undefined
+  const remedy = backupRemedy(backup, cluster)
+  if (remedy === undefined) return undefined
   return {
     type: 'backup.overdue',
     occurrence: backup.overdue ? `taken ${backup.newest}` : `uploaded ${backup.copied}`,
-    title: `${cluster}: a backup is overdue`,
-    text: `${sentence(describeBackup(backup))}\nRun \`slipway backup now ${cluster}\` on the runner to try again and see any error.`,
+    title: `${cluster}: a backup is ${backup.overdue ? 'overdue' : 'not uploaded'}`,
+    text: `${sentence(describeBackup(backup))}\n${remedy}`,
   }
 }
 

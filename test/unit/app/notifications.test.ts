@@ -143,6 +143,20 @@ test('reports an overdue backup once while no newer one is taken', async () => {
   ])
 })
 
+test("tells a new cluster's owner that its first backup waits for the bucket's Secret", async () => {
+  const { h, runner, phone, upload } = await start()
+  const { recipient } = await newAgeKey()
+  const s3 = "{ endpoint: 'https://s3.example.org', bucket: etcd, secret: etcd-s3 }"
+  const spec = `${homeSpec()}  backup: { etcd: { recipients: [${recipient}], s3: ${s3} } }\n`
+  await merged(h, { spec })
+  const facts = await finishRun(h, runner, spec)
+  const newest = { takenAt: await h.app.store.now(), bytes: 1, sha256: 'a'.repeat(64) }
+  await upload({ ...facts, backup: { kept: 1, newest } })
+  expect(phone.of('backup.overdue')).toMatchObject([
+    { title: 'home: a backup is not uploaded', text: expect.stringContaining("the bucket's Secret is merged") },
+  ])
+})
+
 test('reports an overdue database dump once', async () => {
   const { h, runner, phone, upload } = await start()
   await merged(h)
