@@ -8,6 +8,7 @@ import { openS3Server, type S3Server, seaweedfs } from '../../lab/components/sea
 import type { Finding } from '../../src/core/model/finding.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { starterPolicy, starterSops } from '../../templates/starters/repository.ts'
+import { type NtfyServer, startNtfy } from '../support/ntfy-server.ts'
 import { ARTIFACT_CACHE, missingForCi } from './artifact-cache.ts'
 import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
 import { FILE, REPOSITORY } from './environment.ts'
@@ -25,6 +26,7 @@ const missing = missingForComponents(OPTIONS) ?? missingForCi(seaweedfs)
 const [BACK_UP = '', NEW_SECRET = '', DOWNLOAD = '', , RESTORE = ''] = codeBlocks('back-up-and-restore.md', 'sh')
 const [DUMP_NOW = '', RECREATE = '', LIST = '', RESTORE_DUMP = ''] = codeBlocks('back-up-postgresql.md', 'sh')
 const DUMP_NAME = /\d{8}T\d{6}Z-\d+\.dump/g
+const TWO_HOURS_MS = 2 * 3_600_000
 const ROW = 'written before the loss'
 
 const serverOf = (dump: string): string => dump.slice(dump.indexOf('-'))
@@ -32,12 +34,14 @@ const serverOf = (dump: string): string => dump.slice(dump.indexOf('-'))
 describe.skipIf(missing !== undefined)(`backups in S3${missing === undefined ? '' : ` (${missing})`}`, () => {
   let cluster: ComponentCluster
   let s3: S3Server
+  let ntfy: NtfyServer
   let spec: string
   /** The dump that has the row. */
   let dump: string
 
   beforeAll(async () => {
-    cluster = await openComponentCluster(OPTIONS)
+    ntfy = await startNtfy()
+    cluster = await openComponentCluster({ ...OPTIONS, appSettings: { SLIPWAY_NOTIFY_NTFY_URL: ntfy.topicUrl } })
     s3 = await openS3Server(ARTIFACT_CACHE, cluster.site.network.gateway, ['home-etcd', 'dumps'])
   })
   afterEach(async ({ task }) => {
@@ -46,6 +50,7 @@ describe.skipIf(missing !== undefined)(`backups in S3${missing === undefined ? '
   afterAll(async () => {
     await s3?.[Symbol.asyncDispose]()
     await cluster?.[Symbol.asyncDispose]()
+    ntfy?.[Symbol.dispose]()
   })
 
   /** Runs commands in the checkout, and logs them with their output. */
@@ -200,5 +205,37 @@ git add --all && git commit --quiet --message keys && git push --quiet origin ke
     await restoreRow()
     const [next = ''] = (await run(DUMP_NOW)).match(DUMP_NAME)!
     expect(serverOf(next)).not.toBe(serverOf(dump))
+  })
+
+  test('an overdue dump is shown and notified, until one is taken', async () => {
+    const { site } = cluster
+    const alerts = async () => (await ntfy.messages()).filter(({ title }) => String(title).includes('dump'))
+    expect(await alerts()).toEqual([])
+
+    // Instead of waiting, move the last success back. Flux keeps what this field manager sets.
+    const patch = (change: object, option: string): Promise<string> =>
+      cluster.kubectl(
+        ...'patch cronjob -n postgresql postgresql-dump --type=merge -p'.split(' '),
+        JSON.stringify(change),
+        option,
+      )
+    await patch({ spec: { suspend: true } }, '--field-manager=flux-client-side-apply')
+    await cluster.kubectl('delete', 'jobs', '-n', 'postgresql', '--all', '--cascade=foreground')
+    const lastSuccessfulTime = new Date(Date.now() - TWO_HOURS_MS).toISOString()
+    await patch({ status: { lastSuccessfulTime } }, '--subresource=status')
+    expect(await run('slipway status home')).toMatch(/^! postgresql: latest dump .* UTC, overdue$/m)
+
+    // Any merged pull request can request new facts, which the app otherwise gets at its next inspection.
+    await site.forge.comment(REPOSITORY, 1, 'ada', '/slipway plan home')
+    await cluster.until('the notification', async () =>
+      expect(await alerts()).toMatchObject([
+        { tags: ['backup.overdue'], message: expect.stringContaining('slipway dumps now home') },
+      ]),
+    )
+
+    await run(DUMP_NOW)
+    await cluster.until('the new dump', async () =>
+      expect(await run('slipway status home')).toMatch(/^ {2}postgresql: latest dump .* UTC$/m),
+    )
   })
 })

@@ -58,6 +58,8 @@ export interface RealOptions extends FluxSiteOptions {
   readonly allow?: Readonly<Record<string, unknown>>
   /** The `slipway` command for the app and the runner. Defaults to the checkout's. */
   readonly command?: Command
+  /** More environment variables for the app. */
+  readonly appSettings?: Readonly<Record<string, string>>
 }
 
 interface SpecOptions {
@@ -153,7 +155,8 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
     }
     const environment = await appEnvironment(forge, folder)
     const dashboardToken = crypto.randomUUID()
-    const app = await start('app', ['serve'], { ...environment, SLIPWAY_DASHBOARD_TOKEN: dashboardToken }, /listening/)
+    const settings = { ...environment, ...options.appSettings, SLIPWAY_DASHBOARD_TOKEN: dashboardToken }
+    const app = await start('app', ['serve'], settings, /listening/)
     const appUrl = `http://127.0.0.1:${/listening.*port\W+(\d+)/.exec(readFileSync(join(folder, 'app.log'), 'utf8'))?.[1]}`
     await forge.setWebhook(`${appUrl}/webhooks/github`, environment.SLIPWAY_GITHUB_WEBHOOK_SECRET)
     const slipway = async (...args: readonly string[]): Promise<string> =>
