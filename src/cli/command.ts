@@ -8,6 +8,8 @@ export interface CommandEntry {
   readonly name: string
   /** One line, without a full stop. */
   readonly summary: string
+  /** The heading that `slipway --help` lists it under. The commands of a group share one. */
+  readonly section: string
   load(): Promise<AnyCommand>
 }
 
@@ -62,12 +64,14 @@ export async function buildProgram(
     .configureOutput({ writeOut: terminal.out, writeErr: terminal.err, getOutHasColors: () => false })
     .configureHelp({ showGlobalOptions: true, subcommandTerm: (command) => command.name() })
     .helpOption('-h, --help', 'Show help')
+    .commandsGroup(`${commands[0]?.section}:`)
     .helpCommand('help [command]', 'Show help for a command')
   for (const [flags, text] of GLOBAL_OPTIONS) program.addOption(new Option(flags, text))
   const groups = new Map<string, Command>()
   for (const entry of commands) {
     const words = entry.name.split(' ')
     const [first = '', second] = words
+    program.commandsGroup(`${entry.section}:`)
     let parent = program
     if (second !== undefined) {
       parent = groups.get(first) ?? program.command(first).description(GROUPS[first] ?? '')

@@ -1,11 +1,24 @@
 import type { CommandEntry } from '../command.ts'
 
-/** Every command, in the order of the help and the reference page. Import nothing else here: `--help` loads this file. */
-export const commands: readonly CommandEntry[] = [
+// Import nothing else here: `--help` loads this file.
+
+type Entries = readonly Omit<CommandEntry, 'section'>[]
+
+const firstSteps: Entries = [
   {
     name: 'setup',
     summary: 'Connect a repository and your machines, guided by prompts',
     load: async () => (await import('./setup.ts')).setup,
+  },
+  {
+    name: 'up',
+    summary: 'Run the app and a runner in one process, without a public address',
+    load: async () => (await import('./up.ts')).up,
+  },
+  {
+    name: 'doctor',
+    summary: 'Check prerequisites, connectivity and running clusters',
+    load: async () => (await import('./doctor.ts')).doctor,
   },
   {
     name: 'init',
@@ -13,24 +26,52 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./init.ts')).init,
   },
   {
-    name: 'validate',
-    summary: 'Validate the cluster specs and the policy',
-    load: async () => (await import('./validate.ts')).validate,
-  },
-  {
-    name: 'plan',
-    summary: 'Show the changes that apply would make',
-    load: async () => (await import('./plan.ts')).plan,
-  },
-  {
-    name: 'diff',
-    summary: 'Show what your changes do to the apps, field by field',
-    load: async () => (await import('./diff.ts')).diff,
-  },
-  {
     name: 'discover',
     summary: 'List the machines of your tailnet and their clusters',
     load: async () => (await import('./edit/discover.ts')).discover,
+  },
+  {
+    name: 'import cluster',
+    summary: 'Write a cluster file for a running cluster, without changing it',
+    load: async () => (await import('./import-cluster.ts')).importCluster,
+  },
+  {
+    name: 'import kubespray',
+    summary: 'Write a cluster file from a Kubespray inventory',
+    load: async () => (await import('./kubespray/import.ts')).importKubespray,
+  },
+  {
+    name: 'schema',
+    summary: 'Write the JSON schemas for editor completion and validation',
+    load: async () => (await import('./schema.ts')).schema,
+  },
+  {
+    name: 'completion',
+    summary: 'Print a completion script for bash, zsh or fish',
+    load: async () => (await import('./completion.ts')).completion(commands),
+  },
+  {
+    name: 'version',
+    summary: 'Print the version',
+    load: async () => (await import('./version.ts')).version,
+  },
+]
+
+const dailyUse: Entries = [
+  {
+    name: 'status',
+    summary: 'Show the state of nodes and the GitOps engine, and pending changes',
+    load: async () => (await import('./status.ts')).status,
+  },
+  {
+    name: 'logs',
+    summary: 'Show the log of a run',
+    load: async () => (await import('./logs.ts')).logs,
+  },
+  {
+    name: 'kubeconfig',
+    summary: 'Print the admin kubeconfig',
+    load: async () => (await import('./kubeconfig.ts')).kubeconfig,
   },
   {
     name: 'node add',
@@ -51,146 +92,6 @@ export const commands: readonly CommandEntry[] = [
     name: 'config set',
     summary: 'Set a value in a cluster file',
     load: async () => (await import('./edit/config.ts')).configSet,
-  },
-  {
-    name: 'render',
-    summary: 'Write the manifests for the GitOps engine to `clusters/NAME/gitops/`',
-    load: async () => (await import('./render.ts')).render,
-  },
-  {
-    name: 'schema',
-    summary: 'Write the JSON schemas for editor completion and validation',
-    load: async () => (await import('./schema.ts')).schema,
-  },
-  {
-    name: 'apply',
-    summary: 'Apply a cluster spec from this machine, without the app',
-    load: async () => (await import('./apply.ts')).apply,
-  },
-  {
-    name: 'status',
-    summary: 'Show the state of nodes and the GitOps engine, and pending changes',
-    load: async () => (await import('./status.ts')).status,
-  },
-  {
-    name: 'sync',
-    summary: 'Trigger a reconciliation by the GitOps engine',
-    load: async () => (await import('./sync.ts')).sync,
-  },
-  {
-    name: 'verify',
-    summary: "Test a cluster's pod network, DNS, MTU, volumes and load balancer",
-    load: async () => (await import('./verify.ts')).verify,
-  },
-  {
-    name: 'adopt',
-    summary: 'Update the ownership markers of machines after a repository was renamed or moved',
-    load: async () => (await import('./adopt.ts')).adopt,
-  },
-  {
-    name: 'detach',
-    summary: 'Stop managing a cluster, and leave it running',
-    load: async () => (await import('./detach.ts')).detach,
-  },
-  {
-    name: 'logs',
-    summary: 'Show the log of a run',
-    load: async () => (await import('./logs.ts')).logs,
-  },
-  {
-    name: 'kubeconfig',
-    summary: 'Print the admin kubeconfig',
-    load: async () => (await import('./kubeconfig.ts')).kubeconfig,
-  },
-  {
-    name: 'backup now',
-    summary: 'Take an encrypted backup of the datastore, certificates and keys',
-    load: async () => (await import('./backup/now.ts')).backupNow,
-  },
-  {
-    name: 'backup list',
-    summary: 'List the backups on this machine',
-    load: async () => (await import('./backup/list.ts')).backupList,
-  },
-  {
-    name: 'backup show',
-    summary: 'Verify a backup and describe its contents, without printing secrets',
-    load: async () => (await import('./backup/show.ts')).backupShow,
-  },
-  {
-    name: 'backup restore',
-    summary: "Restore a cluster's control plane from a backup",
-    load: async () => (await import('./backup/restore.ts')).backupRestore,
-  },
-  {
-    name: 'dumps now',
-    summary: 'Dump the PostgreSQL databases to their bucket',
-    load: async () => (await import('./backup/dumps.ts')).dumpsNow,
-  },
-  {
-    name: 'dumps list',
-    summary: 'List the PostgreSQL dumps in the bucket',
-    load: async () => (await import('./backup/dumps.ts')).dumpsList,
-  },
-  {
-    name: 'dumps drill',
-    summary: 'Restore the newest PostgreSQL dumps into a throwaway server',
-    load: async () => (await import('./backup/dumps.ts')).dumpsDrill,
-  },
-  {
-    name: 'dumps restore',
-    summary: 'Restore a PostgreSQL database from a dump',
-    load: async () => (await import('./backup/dumps.ts')).dumpsRestore,
-  },
-  {
-    name: 'updates resume',
-    summary: 'Resume unattended updates after a failure',
-    load: async () => (await import('./updates-resume.ts')).updatesResume,
-  },
-  {
-    name: 'recover',
-    summary: "Manage a running cluster again after the runner's machine was lost",
-    load: async () => (await import('./recover.ts')).recover,
-  },
-  {
-    name: 'volumes list',
-    summary: 'List the volumes that are kept after their claims were deleted',
-    load: async () => (await import('./volumes/list.ts')).volumesList,
-  },
-  {
-    name: 'volumes restore',
-    summary: 'Bind a retained volume to a claim again',
-    load: async () => (await import('./volumes/restore.ts')).volumesRestore,
-  },
-  {
-    name: 'volumes keep',
-    summary: 'Keep one retained volume longer, or for good',
-    load: async () => (await import('./volumes/keep.ts')).volumesKeep,
-  },
-  {
-    name: 'volumes purge',
-    summary: "Delete a retained volume's data before it expires",
-    load: async () => (await import('./volumes/purge.ts')).volumesPurge,
-  },
-  {
-    name: 'import cluster',
-    summary: 'Write a cluster file for a running cluster, without changing it',
-    load: async () => (await import('./import-cluster.ts')).importCluster,
-  },
-  {
-    name: 'import kubespray',
-    summary: 'Write a cluster file from a Kubespray inventory',
-    load: async () => (await import('./kubespray/import.ts')).importKubespray,
-  },
-  {
-    name: 'export kubespray',
-    summary: 'Write a Kubespray inventory from a cluster file',
-    load: async () => (await import('./kubespray/export.ts')).exportKubespray,
-  },
-  {
-    name: 'doctor',
-    summary: 'Check prerequisites, connectivity and running clusters',
-    load: async () => (await import('./doctor.ts')).doctor,
   },
   {
     name: 'secrets init',
@@ -243,6 +144,152 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./secrets/check.ts')).secretsCheck,
   },
   {
+    name: 'validate',
+    summary: 'Validate the cluster specs and the policy',
+    load: async () => (await import('./validate.ts')).validate,
+  },
+  {
+    name: 'plan',
+    summary: 'Show the changes that apply would make',
+    load: async () => (await import('./plan.ts')).plan,
+  },
+  {
+    name: 'diff',
+    summary: 'Show what your changes do to the apps, field by field',
+    load: async () => (await import('./diff.ts')).diff,
+  },
+  {
+    name: 'render',
+    summary: 'Write the manifests for the GitOps engine to `clusters/NAME/gitops/`',
+    load: async () => (await import('./render.ts')).render,
+  },
+  {
+    name: 'apply',
+    summary: 'Apply a cluster spec from this machine, without the app',
+    load: async () => (await import('./apply.ts')).apply,
+  },
+  {
+    name: 'sync',
+    summary: 'Trigger a reconciliation by the GitOps engine',
+    load: async () => (await import('./sync.ts')).sync,
+  },
+  {
+    name: 'verify',
+    summary: "Test a cluster's pod network, DNS, MTU, volumes and load balancer",
+    load: async () => (await import('./verify.ts')).verify,
+  },
+  {
+    name: 'keys status',
+    summary: 'Show cluster keys, their age and when rotation is due',
+    load: async () => (await import('./keys/status.ts')).keysStatus,
+  },
+  {
+    name: 'keys rotate',
+    summary: "Rotate a cluster's deploy key, age identity or component credential",
+    load: async () => (await import('./keys/rotate.ts')).keysRotate,
+  },
+  {
+    name: 'keys revoke',
+    summary: 'Revoke a compromised deploy key immediately, then issue a new one',
+    load: async () => (await import('./keys/revoke.ts')).keysRevoke,
+  },
+]
+
+const recovery: Entries = [
+  {
+    name: 'backup now',
+    summary: 'Take an encrypted backup of the datastore, certificates and keys',
+    load: async () => (await import('./backup/now.ts')).backupNow,
+  },
+  {
+    name: 'backup list',
+    summary: 'List the backups on this machine',
+    load: async () => (await import('./backup/list.ts')).backupList,
+  },
+  {
+    name: 'backup show',
+    summary: 'Verify a backup and describe its contents, without printing secrets',
+    load: async () => (await import('./backup/show.ts')).backupShow,
+  },
+  {
+    name: 'backup restore',
+    summary: "Restore a cluster's control plane from a backup",
+    load: async () => (await import('./backup/restore.ts')).backupRestore,
+  },
+  {
+    name: 'dumps now',
+    summary: 'Dump the PostgreSQL databases to their bucket',
+    load: async () => (await import('./backup/dumps.ts')).dumpsNow,
+  },
+  {
+    name: 'dumps list',
+    summary: 'List the PostgreSQL dumps in the bucket',
+    load: async () => (await import('./backup/dumps.ts')).dumpsList,
+  },
+  {
+    name: 'dumps drill',
+    summary: 'Restore the newest PostgreSQL dumps into a throwaway server',
+    load: async () => (await import('./backup/dumps.ts')).dumpsDrill,
+  },
+  {
+    name: 'dumps restore',
+    summary: 'Restore a PostgreSQL database from a dump',
+    load: async () => (await import('./backup/dumps.ts')).dumpsRestore,
+  },
+  {
+    name: 'volumes list',
+    summary: 'List the volumes that are kept after their claims were deleted',
+    load: async () => (await import('./volumes/list.ts')).volumesList,
+  },
+  {
+    name: 'volumes restore',
+    summary: 'Bind a retained volume to a claim again',
+    load: async () => (await import('./volumes/restore.ts')).volumesRestore,
+  },
+  {
+    name: 'volumes keep',
+    summary: 'Keep one retained volume longer, or for good',
+    load: async () => (await import('./volumes/keep.ts')).volumesKeep,
+  },
+  {
+    name: 'volumes purge',
+    summary: "Delete a retained volume's data before it expires",
+    load: async () => (await import('./volumes/purge.ts')).volumesPurge,
+  },
+  {
+    name: 'updates resume',
+    summary: 'Resume unattended updates after a failure',
+    load: async () => (await import('./updates-resume.ts')).updatesResume,
+  },
+  {
+    name: 'recover',
+    summary: "Manage a running cluster again after the runner's machine was lost",
+    load: async () => (await import('./recover.ts')).recover,
+  },
+  {
+    name: 'adopt',
+    summary: 'Update the ownership markers of machines after a repository was renamed or moved',
+    load: async () => (await import('./adopt.ts')).adopt,
+  },
+  {
+    name: 'detach',
+    summary: 'Stop managing a cluster, and leave it running',
+    load: async () => (await import('./detach.ts')).detach,
+  },
+  {
+    name: 'export kubespray',
+    summary: 'Write a Kubespray inventory from a cluster file',
+    load: async () => (await import('./kubespray/export.ts')).exportKubespray,
+  },
+]
+
+const hosting: Entries = [
+  {
+    name: 'service install',
+    summary: 'Write and enable a systemd unit for `up` or the runner',
+    load: async () => (await import('./hosting/service-install.ts')).serviceInstall,
+  },
+  {
     name: 'runner enroll',
     summary: 'Enroll this machine as a runner, using a one-time token',
     load: async () => (await import('./runner/enroll.ts')).runnerEnroll,
@@ -268,53 +315,25 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./runner/create-token.ts')).tokenCreate,
   },
   {
-    name: 'keys status',
-    summary: 'Show cluster keys, their age and when rotation is due',
-    load: async () => (await import('./keys/status.ts')).keysStatus,
-  },
-  {
-    name: 'keys rotate',
-    summary: "Rotate a cluster's deploy key, age identity or component credential",
-    load: async () => (await import('./keys/rotate.ts')).keysRotate,
-  },
-  {
-    name: 'keys revoke',
-    summary: 'Revoke a compromised deploy key immediately, then issue a new one',
-    load: async () => (await import('./keys/revoke.ts')).keysRevoke,
-  },
-  {
-    name: 'up',
-    summary: 'Run the app and a runner in one process, without a public address',
-    load: async () => (await import('./up.ts')).up,
-  },
-  {
-    name: 'service install',
-    summary: 'Write and enable a systemd unit for `up` or the runner',
-    load: async () => (await import('./service/install.ts')).serviceInstall,
-  },
-  {
     name: 'serve',
     summary: 'Run the app, which handles webhooks, plans pull requests and queues jobs',
-    load: async () => (await import('./serve.ts')).serve,
+    load: async () => (await import('./hosting/serve.ts')).serve,
   },
   {
     name: 'worker init',
     summary: 'Prepare a directory from which wrangler deploys the app to Cloudflare Workers',
-    load: async () => (await import('./worker-init.ts')).workerInit,
-  },
-  {
-    name: 'completion',
-    summary: 'Print a completion script for bash, zsh or fish',
-    load: async () => (await import('./completion.ts')).completion(commands),
+    load: async () => (await import('./hosting/worker-init.ts')).workerInit,
   },
   {
     name: 'database migrate',
     summary: "Copy the app's SQLite database to PostgreSQL",
-    load: async () => (await import('./migrate-database.ts')).databaseMigrate,
-  },
-  {
-    name: 'version',
-    summary: 'Print the version',
-    load: async () => (await import('./version.ts')).version,
+    load: async () => (await import('./hosting/migrate-database.ts')).databaseMigrate,
   },
 ]
+
+const SECTIONS = { 'First steps': firstSteps, 'Daily use': dailyUse, Recovery: recovery, Hosting: hosting }
+
+/** Every command, in the order of the help and the reference page. */
+export const commands: readonly CommandEntry[] = Object.entries(SECTIONS).flatMap(([section, entries]) =>
+  entries.map((entry) => ({ ...entry, section })),
+)

@@ -617,6 +617,12 @@ describe('the command line', () => {
     expect(help.out).toContain('kubeconfig')
   })
 
+  test('lists every command under one of four headings', async () => {
+    const { out } = await slipway('/', ['--help'])
+    expect(out.match(/^[A-Z][a-z ]+:$/gm)).toEqual(['Options:', 'First steps:', 'Daily use:', 'Recovery:', 'Hosting:'])
+    expect(out).toMatch(/Recovery:\n {2}backup /)
+  })
+
   test('supports --version and help for subcommands', async () => {
     using repository = temporaryRepository()
     const { folder } = repository

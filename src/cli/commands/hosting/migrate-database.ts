@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { isPostgresUrl } from '../../store/location.ts'
-import type { CommandSpec } from '../command.ts'
-import { databaseLocation, databaseProblem } from '../session/database-location.ts'
-import { readSetting } from '../session/read-setting.ts'
+import { isPostgresUrl } from '../../../store/location.ts'
+import type { CommandSpec } from '../../command.ts'
+import { databaseLocation, databaseProblem } from '../../session/database-location.ts'
+import { readSetting } from '../../session/read-setting.ts'
 
 export const databaseMigrate: CommandSpec<unknown> = {
   arguments: '<file>',
@@ -21,7 +21,7 @@ export const databaseMigrate: CommandSpec<unknown> = {
     const file = resolve(terminal.cwd, args[0] ?? '')
     if (!existsSync(file))
       throw databaseProblem('the SQLite file does not exist', "Pass the path that the app's SLIPWAY_DATABASE had.")
-    const { migrateToPostgres } = await import('../../store/postgres/migrate.ts')
+    const { migrateToPostgres } = await import('../../../store/postgres/migrate.ts')
     const log = { error: (message: string) => printError(`warning: ${message}\n`) }
     const { target, documents, tasks } = await migrateToPostgres(file, databaseLocation(undefined, terminal), log)
     print(`✔ Copied and verified ${documents} documents and ${tasks} pending tasks in ${target}.\n`)

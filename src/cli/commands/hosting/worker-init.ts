@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
-import type { CommandSpec } from '../command.ts'
-import { resolveWorkingDirectory } from '../workspace/clusters.ts'
-import { prepareWorkerDirectory } from '../workspace/worker-directory.ts'
+import type { CommandSpec } from '../../command.ts'
+import { resolveWorkingDirectory } from '../../workspace/clusters.ts'
+import { prepareWorkerDirectory } from '../../workspace/worker-directory.ts'
 
 const SECRETS = {
   SLIPWAY_SIGNING_KEY: 'from: openssl genpkey -algorithm ed25519',
