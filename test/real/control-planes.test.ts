@@ -31,7 +31,7 @@ describe.skipIf(missing !== undefined)(
     let checkout: Checkout
     let pull: SimPullRequest
     const at = (version: string): string => site.spec(WORKERS, { version, controlPlanes: PLANES.length })
-    const [look = '', members = ''] = codeBlocks('replace-a-node.md', 'sh')
+    const [look = '', members = ''] = codeBlocks('add-resize-remove-nodes.md', 'sh')
     beforeAll(async () => {
       site = await realEnvironment({ kubernetes: FROM === TO ? [TO] : [TO, FROM], allow: { impact: 'replace' } })
     })

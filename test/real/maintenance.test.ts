@@ -158,7 +158,7 @@ describe.skipIf(missing !== undefined)(
     test.for(ALL ? ['exhaustive sweep'] : [])('recreates a worker whose VM is gone', async () => {
       await site.machines.destroy('pve/402')
       site.proxmox.control.removeVm(402)
-      const [look = ''] = codeBlocks('replace-a-node.md', 'sh')
+      const [look = ''] = codeBlocks('add-resize-remove-nodes.md', 'sh')
       expect(await checkout.run(look)).toContain('→ slipway plan home')
       const start = performance.now()
       const { plan, run } = await applyAgain(site, pull)

@@ -21,7 +21,7 @@ const CLONE = '/home/admin/my 100% homelab'
 const WAIT = { timeout: 120_000, interval: 500 }
 
 test('the installed package runs `up` as a service through a reboot, with the CLI beside it', async () => {
-  const install = codeBlocks('slipway-up.md', 'sh').find((block) => block.includes('service install'))!
+  const install = codeBlocks('setup.md', 'sh').find((block) => block.includes('service install'))!
   await using parts = new AsyncDisposableStack()
   const home = realpathSync(mkdtempSync(join(tmpdir(), 'slipway-service-')))
   parts.defer(() => rmSync(home, { recursive: true, force: true }))

@@ -43,7 +43,7 @@ export const detach: CommandSpec<Options> = {
     ['--yes', 'Skip the confirmation prompt'],
   ],
   details:
-    "Run this on the machine that created the cluster: the runner, or where `slipway apply` ran. It checks your own login, writes the kubeconfig and the cluster's age key to files, removes Slipway's markers and the runner's key, and turns automatic updates back on. Nothing restarts, and the GitOps engine keeps syncing. If it is interrupted, run it again. See [Leave Slipway](../how-to/leave-slipway.md).",
+    "Run this on the machine that created the cluster: the runner, or where `slipway apply` ran. It checks your own login, writes the kubeconfig and the cluster's age key to files, removes Slipway's markers and the runner's key, and turns automatic updates back on. Nothing restarts, and the GitOps engine keeps syncing. If it is interrupted, run it again. See [Leave Slipway](../how-to/destroy-or-detach-a-cluster.md#leave-slipway).",
   output:
     "{ cluster: string, outcome: 'detached', since: string, files: { kubeconfig?: string, ageKey?: string }, machines: string[], certificatesUntil?: string, warnings: string[] }, or { cluster, outcome: 'declined' | 'interrupted' }, or { cluster, outcome: 'refused', problems: Problem[] }",
   exits: { 0: 'the cluster is detached', 1: 'error, or the prompt was declined', 130: 'interrupted' },

@@ -10,7 +10,7 @@ export const updatesResume: CommandSpec<{ readonly ignoreUnhealthy?: boolean }> 
   argumentText: 'Cluster name',
   options: [['--ignore-unhealthy', 'Go on without the workloads that the last stop named']],
   details:
-    "Run this on the runner's machine, after you have fixed the cause. The runner continues with the machine that failed, at once if the maintenance window is open. See [Update unattended](../how-to/upgrade-kubernetes.md#update-unattended).",
+    "Run this on the runner's machine, after you have fixed the cause. The runner continues with the machine that failed, at once if the maintenance window is open. See [Update unattended](../how-to/keep-nodes-updated.md#update-unattended).",
   output: '{ cluster: string, wasStopped: boolean }',
   exits: { 0: 'unattended updates are not stopped any more', 1: 'error' },
   async run({ options, args, globals, terminal, print, json }) {

@@ -89,7 +89,7 @@ export function bootstrappedByFlux(name: string, paths: readonly string[]): Prob
     what: `clusters/${name} is managed by \`flux bootstrap\`, and Slipway's files there would stop that Flux from syncing`,
     where: sync,
     remedy:
-      'To keep that cluster, run `slipway import cluster`. To build a new one, give it another name: see docs/how-to/gitops-engines.md.',
+      'To keep that cluster, run `slipway import cluster`. To build a new one, give it another name: see docs/how-to/import-a-cluster.md.',
     retry: 'never',
   }
 }

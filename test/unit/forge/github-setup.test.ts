@@ -16,7 +16,7 @@ const PULL = { branch: 'one', files: { a: 'a\n' }, title: 'one', author: 'ada' }
 
 /** The permissions and events that the guide tells users to select. */
 function guideGrants(): Grants {
-  const text = readFileSync(new URL('../../../docs/how-to/connect-github.md', import.meta.url), 'utf8')
+  const text = readFileSync(new URL('../../../docs/how-to/github-gitlab-gitea.md', import.meta.url), 'utf8')
   const apiName = (label: string): string => label.toLowerCase().replaceAll(' ', '_')
   const rows = [...text.matchAll(/^\| ([A-Z][a-z ]+) \| read( and write)? \|/gm)]
   return {

@@ -33,7 +33,7 @@ describe('written pages', () => {
     ['back-up-and-restore.md', 6],
     ['back-up-postgresql.md', 4],
     ['../tutorials/first-week.md', 7],
-    ['replace-a-node.md', 2],
+    ['add-resize-remove-nodes.md', 2],
     ['upgrade-kubernetes.md', 3],
   ])('%s shows only commands that `npm run test:real` runs', (name, run) => {
     expect(page(`docs/how-to/${name}`).match(/^```sh$/gm)).toHaveLength(run)
@@ -52,7 +52,7 @@ describe('written pages', () => {
   })
 
   test('examples of runner.yaml are valid', () => {
-    const shown = [...page('docs/how-to/set-up-a-runner.md').matchAll(/^ *```yaml\n([\s\S]*?)^ *```/gm)].map(
+    const shown = [...page('docs/how-to/run-the-app.md').matchAll(/^ *```yaml\n([\s\S]*?)^ *```/gm)].map(
       ([, text = '']) => text,
     )
     expect(shown).toHaveLength(1)

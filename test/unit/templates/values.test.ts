@@ -207,10 +207,10 @@ charts:
   })
 })
 
-test.each(['charts-and-values', 'gitops-engines'])('every example in the %s guide is valid and has a plan', (page) => {
-  const text = readFileSync(new URL(`../../../docs/how-to/${page}.md`, import.meta.url), 'utf8')
+test('every example in the guide to charts and engines is valid and has a plan', () => {
+  const text = readFileSync(new URL('../../../docs/how-to/charts-and-values.md', import.meta.url), 'utf8')
   const examples = [...text.matchAll(/```yaml\n([^]*?)```/g)].map(([, example = '']) => example)
-  expect(examples.length).toBeGreaterThan(3)
+  expect(examples.length).toBeGreaterThan(7)
   for (const example of examples) expect(plan(specWith(example)).problems).toEqual([])
 })
 

@@ -18,7 +18,7 @@ export const exportKubespray: CommandSpec<{ readonly release?: string; readonly 
     ['--out <directory>', 'A new or empty directory (default: inventory/CLUSTER)'],
   ],
   details:
-    'Writes `hosts.yaml`, `group_vars`, `host_vars` and `known_hosts`, and lists the settings that cannot be exported. It never overwrites a file. See [Move from or to Kubespray](../how-to/kubespray.md).',
+    'Writes `hosts.yaml`, `group_vars`, `host_vars` and `known_hosts`, and lists the settings that cannot be exported. It never overwrites a file. See [Move from or to Kubespray](../how-to/import-a-cluster.md#move-from-or-to-kubespray).',
   output: '{ cluster: string, release: string, directory: string, files: string[], omitted: string[] }',
   exits: { 0: 'the inventory was written', 1: 'error; nothing was written' },
   async run({ options, args, globals, terminal, print, json }) {

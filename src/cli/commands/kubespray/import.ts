@@ -34,7 +34,7 @@ export const importKubespray: CommandSpec<Options> = {
     ['--host-keys <file>', "A known_hosts file with the machines' SSH host keys (default: your own)"],
   ],
   details:
-    'Reads an INI or YAML inventory with its `group_vars` and `host_vars`, and writes `clusters/NAME/cluster.yaml`. It reports each variable as imported, default, obsolete or unsupported. It never evaluates Jinja, contacts a host or overwrites a file. See [Move from or to Kubespray](../how-to/kubespray.md).',
+    'Reads an INI or YAML inventory with its `group_vars` and `host_vars`, and writes `clusters/NAME/cluster.yaml`. It reports each variable as imported, default, obsolete or unsupported. It never evaluates Jinja, contacts a host or overwrites a file. See [Move from or to Kubespray](../how-to/import-a-cluster.md#move-from-or-to-kubespray).',
   output:
     "{ cluster: string, file: string, variables: { name: string, status: 'imported' | 'default' | 'obsolete' | 'unsupported', detail: string, files: string[] }[], notes: string[], problems: FileProblem[] }",
   exits: { 0: 'the file was written; it may still need the listed edits', 1: 'error; nothing was written' },
