@@ -83,7 +83,7 @@ function printSummary(screen: Screen, { forge, keep }: TourOptions, site: TourEn
   screen.say('Next, install Slipway (docs/how-to/install.md) and run these in a clone of your repository:')
   screen.say('  slipway init   Create a starter cluster spec and its supporting files')
   screen.say('  slipway plan   Preview the plan without contacting any machine')
-  screen.say(`Then follow docs/tutorials/proxmox-${forge}.md to your first merge.`)
+  screen.say('Then follow docs/tutorials/first-cluster.md to your first merge.')
   if (keep) {
     screen.say('')
     screen.say('Everything is still running. Press Ctrl-C to stop.')

@@ -5,6 +5,7 @@ import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { runCommandWith } from '../../lab/command.ts'
 import { missingForArtifacts, missingForLab } from '../../lab/requirements.ts'
+import type { Site } from '../../lab/site.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import { ARTIFACT_CACHE, missingForCi } from './artifact-cache.ts'
 import { missingCharts, writeChartRepository } from './chart-repository.ts'
@@ -50,13 +51,20 @@ export function missingForComponents({ images = [], controllers = [], charts }: 
   return missingForLab() ?? missingForArtifacts() ?? missingForCi(...artifacts) ?? missingCharts(Object.keys(charts))
 }
 
+/** Adds the site's charts and its images of quay.io to the `mirrors` section in a spec's text. */
+export function withComponentMirrors(text: string, site: Site, charts: ComponentOptions['charts']): string {
+  const mirrors = Object.fromEntries(Object.values(charts).map((url) => [url, `${site.files}/charts`]))
+  return text
+    .replace('  mirrors:\n', `  mirrors:\n    charts: ${JSON.stringify(mirrors)}\n`)
+    .replace('containerImages: { ', `containerImages: { quay.io: '${site.registry}', `)
+}
+
 export async function openComponentCluster(options: ComponentOptions): Promise<ComponentCluster> {
   await using parts = new AsyncDisposableStack()
   const site = parts.use(await realEnvironment({ ...options, kubernetes: [KUBERNETES] }))
   await writeChartRepository(join(site.folder, 'files/charts'), Object.keys(options.charts))
   const checkout = parts.use(await openCheckout(site))
   const kubeconfig = join(site.folder, 'admin.conf')
-  const mirrors = Object.fromEntries(Object.values(options.charts).map((url) => [url, `${site.lab.files}/charts`]))
 
   const kubectl = async (...argv: readonly string[]): Promise<string> => {
     if (!existsSync(kubeconfig))
@@ -83,11 +91,10 @@ export async function openComponentCluster(options: ComponentOptions): Promise<C
     site,
     checkout,
     spec: (workers, more) =>
-      site
-        .spec(workers, { more })
-        .replace('engine: flux', 'engine: flux, interval: 10s')
-        .replace('  mirrors:\n', `  mirrors:\n    charts: ${JSON.stringify(mirrors)}\n`)
-        .replace('containerImages: { ', `containerImages: { quay.io: '${site.lab.registry}', `),
+      withComponentMirrors(site.spec(workers, { more }), site.lab, options.charts).replace(
+        'engine: flux',
+        'engine: flux, interval: 10s',
+      ),
     merge,
     async apply(spec, files = {}) {
       const comment = await site.run(await merge({ ...files, [FILE]: spec }))

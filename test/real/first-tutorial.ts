@@ -13,15 +13,16 @@ import { scaledClock } from '../../sim/clock.ts'
 import { GUIDE_TOKEN } from '../../sim/proxmox/guide-token.ts'
 import { nspawnMachines } from '../../sim/proxmox/nspawn-machines.ts'
 import { simProxmox } from '../../sim/proxmox/proxmox.ts'
+import { firstTutorial } from '../support/first-tutorial-page.ts'
 import { BOT_SCOPES, startGitea } from '../support/gitea-server.ts'
 import { installFromTarball, snapshotRepository } from '../support/installed-package.ts'
 import { privateCa } from '../support/private-ca.ts'
 import { openTerminal } from '../support/pseudo-terminal.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
+import { writeChartRepository } from './chart-repository.ts'
+import { withComponentMirrors } from './component-cluster.ts'
 import { type FluxSiteOptions, mirrorsOf, openFluxSite } from './flux-site.ts'
-import { codeBlocks } from './guide.ts'
 
-export const PAGE = '../tutorials/proxmox-gitea.md'
 export const REPOSITORY = '/repos/ada/homelab'
 export const WAIT = { timeout: 10 * 60_000, interval: 1_000 }
 /** Speeds up only the hypervisor's own tasks. The machines run in real time. */
@@ -30,13 +31,17 @@ const HYPERVISOR_SPEED = 60
 const RUN_TIMEOUT_MS = 20 * 60_000
 const UP = '\u001B[A'
 
+interface TutorialOptions extends FluxSiteOptions {
+  /** The upstream repository of each chart that the site mirrors, by the chart's name. */
+  readonly charts?: Readonly<Record<string, string>>
+}
+
 /**
- * Follows the Gitea tutorial with the installed package, up to a running cluster whose age key is in `.sops.yaml`.
+ * Follows the first tutorial on Gitea with the installed package, up to a running cluster whose age key is in `.sops.yaml`.
  * The cluster gets the oldest Kubernetes release of `options`, and `slipway up` keeps running.
  * @param variables - Additional variables of the user's shell.
  */
-export async function followFirstTutorial(options: FluxSiteOptions, variables: NodeJS.ProcessEnv = {}) {
-  const [clone, setupCommand, push, upCommand, inspect] = codeBlocks(PAGE, 'sh').map((one) => one.trim())
+export async function followFirstTutorial(options: TutorialOptions, variables: NodeJS.ProcessEnv = {}) {
   const version = options.kubernetes.at(-1)!
   await using parts = new AsyncDisposableStack()
   const home = realpathSync(mkdtempSync(join(tmpdir(), 'slipway-tutorial-')))
@@ -48,6 +53,8 @@ export async function followFirstTutorial(options: FluxSiteOptions, variables: N
   // What the tutorial assumes: Proxmox VE, and Gitea on the LAN with a private CA and its own SSH port.
   const network = parts.use(await openNetwork())
   const site = parts.use(await openFluxSite(network, join(home, 'files'), options))
+  const { charts } = options
+  if (charts !== undefined) await writeChartRepository(join(home, 'files/charts'), Object.keys(charts))
   const folder = parts.use(machinesDirectory(ARTIFACT_CACHE, network, 'story')).path
   const machines = parts.use(nspawnMachines({ network, cacheDir: ARTIFACT_CACHE, folder, debian: site.debian }))
   const proxmox = parts.use(await simProxmox({ machines, tokens: [GUIDE_TOKEN], clock: scaledClock(HYPERVISOR_SPEED) }))
@@ -118,7 +125,7 @@ export async function followFirstTutorial(options: FluxSiteOptions, variables: N
 
   // Set up
   const url = `ssh://git@${network.gateway}:${gitea.sshPort}/ada/homelab.git`
-  const setup = openTerminal(`${clone!.replace(/ssh:\S+/, url)} && ${setupCommand}`, home, env)
+  const setup = openTerminal(`${firstTutorial.clone(url)} && ${firstTutorial.setup}`, home, env)
   await setup.answer('Where should the app run?')
   await setup.answer('What runs on', `${UP}\r`)
   await setup.answer('What is its web address?', `:${new URL(gitea.url).port}\r`)
@@ -142,7 +149,8 @@ export async function followFirstTutorial(options: FluxSiteOptions, variables: N
 
   // The lab has no internet and only some patch releases, so follow the air-gapped guide too. Flux fetches every few
   // seconds, so that a gap during the rotation would show.
-  const { mirrors } = parse(mirrorsOf(site)) as { mirrors: object }
+  const section = charts === undefined ? mirrorsOf(site) : withComponentMirrors(mirrorsOf(site), site, charts)
+  const { mirrors } = parse(section) as { mirrors: object }
   const runnerYaml = readFileSync(join(cwd, 'runner.yaml'), 'utf8')
   expect(runnerYaml).toMatch(/mirrors: \[\]/)
   writeFileSync(
@@ -155,8 +163,7 @@ slipway config set home mirrors '${JSON.stringify(mirrors)}'
 slipway config set home gitops.interval 3s`)
 
   // Build the cluster
-  await shell(push)
-  let up = openTerminal(upCommand!, cwd, env)
+  let up = openTerminal(firstTutorial.pushAndStart, cwd, env)
   onTestFailed(() => console.log(up.screen(), gitea.log()))
   await up.shows('watching ada/homelab')
   await finishRun(await merge('cluster', /a new cluster of 3 machines/, 'clusters/home/gitops'))
@@ -165,7 +172,7 @@ slipway config set home gitops.interval 3s`)
   for (const name of ['cp-1', 'w-1', 'w-2'])
     expect(nodes).toMatch(new RegExp(`^${name} +Ready .*Debian GNU/Linux 13`, 'm'))
   expect(await kubectl('-n flux-system get deployment notification-controller')).toContain('1/1')
-  await shell(inspect)
+  await shell(firstTutorial.inspect)
   await vi.waitFor(async () => {
     expect(await api('GET', `${REPOSITORY}/pulls/2`)).toMatchObject({ title: 'Add the age key of home to .sops.yaml' })
     await api('POST', `${REPOSITORY}/pulls/2/merge`, { Do: 'merge' })
@@ -179,6 +186,7 @@ slipway config set home gitops.interval 3s`)
   return {
     url,
     cwd,
+    network,
     api,
     shell,
     kubectl,
@@ -190,7 +198,7 @@ slipway config set home gitops.interval 3s`)
     async restartUp() {
       await stopUp()
       await up.exited
-      up = openTerminal(upCommand!, cwd, env)
+      up = openTerminal('slipway up', cwd, env)
       await up.shows('watching ada/homelab')
     },
     [Symbol.asyncDispose]: () => owned.disposeAsync(),

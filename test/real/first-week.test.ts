@@ -1,11 +1,14 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { localPath } from '../../lab/artifacts/local-path.ts'
-import { missingForArtifacts, missingForLab } from '../../lab/requirements.ts'
+import { runCommand } from '../../lab/command.ts'
+import { metallb } from '../../lab/components/metallb.ts'
+import { traefik } from '../../lab/components/traefik.ts'
 import { missingForCi } from './artifact-cache.ts'
-import { followFirstTutorial } from './first-tutorial.ts'
+import { missingForComponents } from './component-cluster.ts'
+import { followFirstTutorial, WAIT } from './first-tutorial.ts'
 import { codeBlocks } from './guide.ts'
 
 const PAGE = '../tutorials/first-week.md'
@@ -13,24 +16,28 @@ const FROM = '1.35.4'
 const TO = '1.36.3'
 const NODES = ['cp-1', 'w-1', 'w-2', 'w-3']
 const NOTE = 'My first note'
-const FORWARDING = /Forwarding from (127\.0\.0\.1:\d+) /
-const missing = missingForLab() ?? missingForArtifacts() ?? missingForCi(kubernetes(FROM), localPath)
+/** The address of the apps in the tutorial. */
+const ADDRESS = '10.4.0.200'
+const charts = { metallb: 'https://metallb.github.io/metallb', traefik: 'https://traefik.github.io/charts' }
+const images = [metallb, traefik]
+const missing = missingForComponents({ images, charts }) ?? missingForCi(kubernetes(FROM), localPath)
 
 test.skipIf(missing !== undefined)(
-  `the installed package deploys an app, adds a worker and upgrades, as the second tutorial says${missing === undefined ? '' : ` (${missing})`}`,
+  `the installed package publishes an app, adds a worker and upgrades, as the second tutorial says${missing === undefined ? '' : ` (${missing})`}`,
   async () => {
-    const [prepare, push, deploy, forward = '', addWorker, upgrade = '', check] = codeBlocks(PAGE, 'sh')
+    const [prepare = '', push, deploy, addWorker, upgrade = '', check] = codeBlocks(PAGE, 'sh')
     const [manifest = ''] = codeBlocks(PAGE, 'yaml')
     const reference = `docker.io/rancher/local-path-provisioner:v${localPath.version}`
     await using homelab = await followFirstTutorial(
-      { kubernetes: [TO, FROM], controllers: [{ reference, artifact: localPath, user: 'root' }] },
+      { kubernetes: [TO, FROM], images, charts, controllers: [{ reference, artifact: localPath, user: 'root' }] },
       // The first tutorial's own test may run at the same time, on the default port.
       { SLIPWAY_LISTEN: '127.0.0.1:0' },
     )
     const { cwd, finishRun, kubectl, merge, shell } = homelab
+    const address = homelab.network.address(200)
 
-    // Deploy an app with a volume and a Secret
-    expect(await shell(prepare)).not.toContain('cannot decrypt')
+    // Publish an app with a volume and a Secret
+    expect(await shell(prepare.replaceAll(ADDRESS, address))).not.toContain('cannot decrypt')
     writeFileSync(join(cwd, 'clusters/home/apps/notes.yaml'), manifest)
     await shell(push)
     await merge('notes', /default\/notes/, 'clusters/home/gitops/components/local-path.yaml')
@@ -38,15 +45,13 @@ test.skipIf(missing !== undefined)(
     expect(password).toMatch(/^[\w-]{43}$/)
     expect(readFileSync(join(cwd, 'clusters/home/apps/notes.sops.yaml'), 'utf8')).not.toContain(password)
 
+    /** Requests the page from the LAN, outside the cluster. */
+    const request = (...options: readonly string[]) =>
+      runCommand('curl', '-sS', '--insecure', '--max-time', '5', '--noproxy', '*', ...options, `https://${address}/`)
     const expectNoteBehindPassword = async () => {
-      const tunnel = homelab.terminal(forward.trim())
-      await tunnel.shows(FORWARDING)
-      const url = `http://${FORWARDING.exec(tunnel.screen())![1]}/`
-      const signedIn = await fetch(url, { headers: { authorization: `Basic ${btoa(`admin:${password}`)}` } })
-      expect(await signedIn.text()).toBe(`${NOTE}\n`)
-      expect((await fetch(url)).status).toBe(401)
-      await tunnel.answer('Forwarding', '\u0003')
-      await tunnel.exited
+      // After a drain, Traefik and the address may still be moving to another node.
+      await vi.waitFor(async () => expect((await request('--user', `admin:${password}`)).trim()).toBe(NOTE), WAIT)
+      expect(await request('--output', '/dev/null', '--write-out', '%{http_code}')).toBe('401')
     }
     await expectNoteBehindPassword()
     const podUid = () => kubectl('get pods -l app=notes -o jsonpath={.items[0].metadata.uid}')

@@ -1,10 +1,9 @@
 import { expect, test, vi } from 'vitest'
-import { followFirstTutorial, PAGE, REPOSITORY, WAIT } from './first-tutorial.ts'
-import { codeBlocks } from './guide.ts'
+import { firstTutorial, firstTutorialPage } from '../support/first-tutorial-page.ts'
+import { followFirstTutorial, REPOSITORY, WAIT } from './first-tutorial.ts'
 
-test('the installed package follows the Gitea tutorial to three Ready nodes, and rotates the deploy key', async () => {
-  const keyStatus = codeBlocks(PAGE, 'sh').at(-1)
-  const [rotateCommand] = codeBlocks(PAGE, 'text')
+test('the installed package follows the first tutorial on Gitea to three Ready nodes, and rotates the deploy key', async () => {
+  const rotateCommand = /comment `(\/slipway .+?)`/.exec(firstTutorialPage)![1]
   await using homelab = await followFirstTutorial({ kubernetes: ['1.36.3'] })
   const { api, comment, kubectl, shell, url } = homelab
 
@@ -18,7 +17,7 @@ test('the installed package follows the Gitea tutorial to three Ready nodes, and
   const since = new Date().toISOString()
   await api('POST', `${REPOSITORY}/issues/1/comments`, { body: rotateCommand })
   console.log(await comment(1, /deploy key rotated/))
-  await shell(keyStatus)
+  await shell(firstTutorial.keyStatus)
   const keys = await deployKeys()
   expect(keys).toMatchObject([{ read_only: true }])
   expect(keys[0]!.fingerprint).not.toBe(old!.fingerprint)

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { simGithub } from '../../../sim/github/server.ts'
 import { simWorld } from '../../../sim/lan-world/world.ts'
 import { GUIDE_TOKEN } from '../../../sim/proxmox/guide-token.ts'
+import { firstTutorial, firstTutorialPage } from '../../support/first-tutorial-page.ts'
 import { createGithubApp, submit } from '../../support/github-browser.ts'
 import { runOnProxmoxNode } from '../../support/proxmox-shell.ts'
 import { openTerminal, WAIT } from '../../support/pseudo-terminal.ts'
@@ -14,16 +15,11 @@ import { tutorialHome } from '../../support/tutorial-home.ts'
 const ROOT = join(import.meta.dirname, '../../..')
 const REPOSITORY = 'ada/homelab'
 
-const page = readFileSync(join(ROOT, 'docs/tutorials/proxmox-github.md'), 'utf8')
-const actions = /^## From install.*?(?=^## )/ms
-  .exec(page)![0]
-  .split(/^\d+\. /m)
-  .slice(1)
-const command = (action: number): string => /```sh\n(.*?)```/s.exec(actions[action - 1]!)![1]!.trim()
+const actions = /^## From install.*?(?=^## )/ms.exec(firstTutorialPage)![0].match(/^\d+\. /gm)
 
 test('the tutorial leads from install to a plan comment in the 10 actions that it counts', async () => {
   expect(actions).toHaveLength(10)
-  expect(page).toContain('**10 actions**')
+  expect(firstTutorialPage).toContain('**10 actions**')
   const home = mkdtempSync(join(tmpdir(), 'slipway-tutorial-'))
   onTestFinished(() => rmSync(home, { recursive: true, force: true }))
   await using github = await simGithub()
@@ -37,12 +33,12 @@ test('the tutorial leads from install to a plan comment in the 10 actions that i
 
   // 1. The package test installs the tarball. This one links the checkout instead.
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { readonly version: string }
-  expect(command(1)).toBe(`npm install -g ./slipway-cli-${version}.tgz`)
+  expect(firstTutorial.install).toBe(`npm install -g ./slipway-cli-${version}.tgz`)
 
   // 2 and 3. Unlike github.com, the simulator has to be named.
-  const clone = command(2).replace('git@github.com:OWNER/NAME.git', await github.sshUrl(REPOSITORY))
+  const clone = firstTutorial.clone(await github.sshUrl(REPOSITORY))
   const setup = openTerminal(
-    `${clone} && ${command(3)} --forge github --forge-url ${new URL(github.apiUrl).origin}`,
+    `${clone} && ${firstTutorial.setup} --forge github --forge-url ${new URL(github.apiUrl).origin}`,
     home,
     env,
   )
@@ -78,7 +74,7 @@ test('the tutorial leads from install to a plan comment in the 10 actions that i
   expect(setup.screen()).not.toContain(GUIDE_TOKEN.secret)
 
   // 9
-  const up = openTerminal(command(9), join(home, 'homelab'), env)
+  const up = openTerminal(firstTutorial.pushAndStart, join(home, 'homelab'), env)
   await up.shows(`watching ${REPOSITORY}`)
   expect(await github.readFile(REPOSITORY, 'cluster', 'slipway.policy.yaml')).toContain('approvals: 1')
   const pushed = execFileSync('git', ['ls-files'], { cwd: join(home, 'homelab'), encoding: 'utf8' })

@@ -11,6 +11,7 @@ import { serve } from '../../../src/entry/node.ts'
 import { jsonLog } from '../../../src/entry/log.ts'
 import { openWorkingCopy } from '../../../src/forge/local/working-copy.ts'
 import { freePort } from '../../support/free-port.ts'
+import { firstTutorial } from '../../support/first-tutorial-page.ts'
 import { BOT_SCOPES, type GiteaServer, type GiteaUser, startGitea } from '../../support/gitea-server.ts'
 import { privateCa } from '../../support/private-ca.ts'
 import { openTerminal, WAIT } from '../../support/pseudo-terminal.ts'
@@ -302,16 +303,12 @@ test('with manual deploy keys, write access is enough and the webhook is left to
 })
 
 test('the tutorial leads through the prompts to a plan comment', async () => {
-  const page = readFileSync(join(ROOT, 'docs/tutorials/proxmox-gitea.md'), 'utf8')
-  const [clone = '', setupCommand, push, upCommand] = [...page.matchAll(/^```sh\n(.*?)\n```/gms)].map(
-    ([, block]) => block,
-  )
   await createRepository('homelab')
   await grant('homelab', 'admin')
   const { env, publicKey } = tutorialHome(home)
   await gitea.api(ada, 'POST', '/user/keys', { title: 'laptop', key: publicKey })
 
-  const line = `${clone.replace(/ssh:\S+/, sshUrl('homelab'))} && ${setupCommand} --proxy ${world.lan.socksUrl}`
+  const line = `${firstTutorial.clone(sshUrl('homelab'))} && ${firstTutorial.setup} --proxy ${world.lan.socksUrl}`
   const setup = openTerminal(line, home, env)
   await setup.answer('Where should the app run?')
   await setup.answer('What runs on', '\u001B[A\r')
@@ -336,7 +333,7 @@ test('the tutorial leads through the prompts to a plan comment', async () => {
   expect(await setup.exited).toBe(0)
   expect(setup.screen()).not.toContain(bot.token)
 
-  const up = openTerminal(`${push} && ${upCommand}`, join(home, 'homelab'), env)
+  const up = openTerminal(firstTutorial.pushAndStart, join(home, 'homelab'), env)
   await up.shows('watching ada/homelab')
   expect(await gitea.api(ada, 'GET', '/repos/ada/homelab/keys')).toMatchObject([{ read_only: true }])
   await gitea.api(ada, 'POST', '/repos/ada/homelab/pulls', {

@@ -32,7 +32,7 @@ describe('written pages', () => {
     ['air-gapped.md', 5],
     ['back-up-and-restore.md', 6],
     ['back-up-postgresql.md', 4],
-    ['../tutorials/first-week.md', 7],
+    ['../tutorials/first-week.md', 6],
     ['add-resize-remove-nodes.md', 2],
     ['upgrade-kubernetes.md', 3],
   ])('%s shows only commands that `npm run test:real` runs', (name, run) => {
