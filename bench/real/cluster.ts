@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Machine } from '../../lab/machine.ts'
-import { blueprint } from '../../src/blueprint/blueprint.ts'
 import { manifest } from '../../src/core/gitops/manifest.ts'
+import { earlierFlannel } from '../../templates/components/flannel.ts'
 import { benchSpec, readBenchSpec } from './bench-spec.ts'
 import { load, median, run, seconds, type BenchSite } from './site.ts'
 import { slipwayPass, type PassReport } from './runner-pass.ts'
@@ -67,23 +67,25 @@ export async function benchCluster(bench: BenchSite, rounds: number, together: b
   for (const name of names) {
     const { first, second, cpu } = measured[name]
     console.log(
-      `  ${name.padEnd(8)} ${median(first).toFixed(1)} s, ${median(cpu).toFixed(1)} s CPU time; second pass ${median(second).toFixed(2)} s`,
+      `  ${name.padEnd(8)} ${median(first).toFixed(1)} s (${rangeOf(first, 1)}), ${median(cpu).toFixed(1)} s CPU time; second pass ${median(second).toFixed(2)} s`,
     )
   }
   const { slipway, script: plain } = measured
   const ratios = slipway.first.map((took, round) => took / (plain.first[round] ?? Number.NaN))
   const ratio = median(ratios)
-  const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`
   console.log(
-    `  blank hosts to three Ready nodes: ${ratio.toFixed(2)} × the script (${range}; ${ratio <= GOAL ? 'within' : 'over'} the goal of ${GOAL} ×); CPU time ${(median(slipway.cpu) / median(plain.cpu)).toFixed(2)} ×; Slipway's peak memory ${Math.max(...slipway.peakMiB).toFixed(0)} MiB`,
+    `  blank hosts to three Ready nodes: ${ratio.toFixed(2)} × the script (${rangeOf(ratios, 2)}; ${ratio <= GOAL ? 'within' : 'over'} the goal of ${GOAL} ×); CPU time ${(median(slipway.cpu) / median(plain.cpu)).toFixed(2)} ×; Slipway's peak memory ${Math.max(...slipway.peakMiB).toFixed(0)} MiB`,
   )
 }
+
+const rangeOf = (numbers: readonly number[], digits: number): string =>
+  `${Math.min(...numbers).toFixed(digits)} to ${Math.max(...numbers).toFixed(digits)}`
 
 const figures = (): Figures => ({ first: [], second: [], cpu: [], peakMiB: [] })
 
 async function script(bench: BenchSite, hosts: readonly Machine[]): Promise<string> {
-  const { components } = blueprint(readBenchSpec('bench', benchSpec('bench', hosts, bench.site)))
-  const source = components.find(({ name }) => name === 'flannel')?.source
+  // A user's script would apply upstream's manifest, whose layout the earlier components have.
+  const source = earlierFlannel(readBenchSpec('bench', benchSpec('bench', hosts, bench.site))).at(-1)?.component.source
   if (source?.from !== 'objects') throw new Error('no component provides the Flannel manifest')
   return await run(
     'bash',

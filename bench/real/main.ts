@@ -7,7 +7,7 @@ import { benchScaling } from './scaling.ts'
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '5' },
     together: { type: 'boolean', default: false },
     cluster: { type: 'boolean', default: false },
     ten: { type: 'boolean', default: false },
