@@ -1,4 +1,5 @@
 import { Problem } from '../../../src/core/base/problem.ts'
+import type { NodeFile } from '../../../src/core/model/blueprint.ts'
 import type { Action } from '../../executor/action.ts'
 import { adminKubeconfigIn } from '../../host/admin-kubeconfig.ts'
 import { runScript } from '../../host/run-script.ts'
@@ -13,6 +14,23 @@ import { shellScript } from '../../host/shell-script.ts'
 /** kubeadm pulls images, then waits up to four minutes for the control plane. */
 const TIMEOUT_MS = 15 * 60_000
 const TOKEN_TTL = '2h0m0s'
+
+const PATCHES = '/run/slipway/patches'
+/**
+ * CoreDNS is ready a moment after its first probe, and by default the second comes ten seconds later. It may still fail
+ * for 30 seconds. The first `kubeadm upgrade` restores the default.
+ */
+const DNS_PROBE: NodeFile = {
+  path: `${PATCHES}/corednsdeployment+strategic.json`,
+  mode: '0644',
+  content: JSON.stringify({
+    spec: {
+      template: {
+        spec: { containers: [{ name: 'coredns', readinessProbe: { periodSeconds: 1, failureThreshold: 30 } }] },
+      },
+    },
+  }),
+}
 
 const INIT = shellScript('distributions/kubeadm/scripts/init.sh')
 
@@ -30,7 +48,7 @@ export const initControlPlane: Action<'init-control-plane', Lan> = {
     const config = kubeadmFile(
       step.config.map((document) =>
         document.kind === 'InitConfiguration'
-          ? { ...document, bootstrapTokens: [{ token, ttl: TOKEN_TTL }] }
+          ? { ...document, bootstrapTokens: [{ token, ttl: TOKEN_TTL }], patches: { directory: PATCHES } }
           : document,
       ),
     )
@@ -39,7 +57,7 @@ export const initControlPlane: Action<'init-control-plane', Lan> = {
       timeoutMs: TIMEOUT_MS,
       signal: context.signal,
       mark: step.mark,
-      parameters: { CONFIG: config, FILES: fileList(step.files) },
+      parameters: { CONFIG: config, FILES: fileList([...step.files, DNS_PROBE]) },
       failure: {
         operation: `kubeadm init on ${step.target.machine}`,
         code: 'kubeadm.init',
