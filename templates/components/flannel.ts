@@ -1,4 +1,5 @@
 import { digest } from '../../src/core/base/canonical.ts'
+import { FLANNEL_CNI_FILE } from '../../src/core/catalog/kubelet.ts'
 import { environmentOf, isBundled } from '../../src/core/distributions/index.ts'
 import type { EarlierComponent } from '../../src/core/model/blueprint.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
@@ -16,30 +17,81 @@ const LABELS = { app: 'flannel', 'k8s-app': 'flannel', tier: 'node' }
  */
 const NODE_INTERFACE = { name: 'FLANNELD_IFACE', valueFrom: { fieldRef: { fieldPath: 'status.hostIP' } } }
 
-/** Flannel as a DaemonSet, on the same pod network that kubeadm was configured with. */
-export function flannel(spec: BuiltSpec, cni: Flannel): Component {
-  const isChosenByUser =
-    cni.interface !== undefined || /iface|public.ip/i.test(JSON.stringify(spec.network.cni.values ?? {}))
-  return component(spec, cni, isChosenByUser ? [] : [NODE_INTERFACE])
+/** flanneld usually has its subnet within two seconds. After this long, the kubelet restarts it. */
+const SUBNET_WAIT_TENTHS = 1_200
+
+/**
+ * Flannel's plugin fails without `subnet.env`, and the kubelet retries a failed sandbox only after 10 to 15 seconds. So
+ * the node gets its CNI file, and the pod counts as started, only once flanneld has written it.
+ */
+const INSTALL_CNI_FILE = `set -e
+for _ in $(seq ${SUBNET_WAIT_TENTHS}); do
+  if [ -s /run/flannel/subnet.env ]; then break; fi
+  sleep 0.1
+done
+[ -s /run/flannel/subnet.env ] || { echo "flanneld has not written subnet.env; see its log" >&2; exit 1; }
+cp /etc/kube-flannel/cni-conf.json ${FLANNEL_CNI_FILE}.new
+mv ${FLANNEL_CNI_FILE}.new ${FLANNEL_CNI_FILE}
+`
+
+/** How the DaemonSet differs from upstream's manifest. */
+interface Layout {
+  readonly environment: readonly object[]
+  /** Upstream copies the CNI file in an init container, before flanneld starts. */
+  readonly cniFile: 'init-container' | 'after-subnet'
 }
 
-/** Flannel as it was before it followed the node's address. */
+/** Flannel as a DaemonSet, on the same pod network that kubeadm was configured with. */
+export function flannel(spec: BuiltSpec, cni: Flannel): Component {
+  // A patch of the init container needs that container, and the user's own route to the API is left alone.
+  const isPatched = valuesMatch(spec, /"install-cni"|"lifecycle"/)
+  const hasOwnApi = valuesMatch(spec, /KUBERNETES_SERVICE_|"NODE_NAME"/)
+  return component(spec, cni, {
+    environment: [...interfaceEnvironment(spec, cni), ...(hasOwnApi ? [] : apiEnvironment(spec))],
+    cniFile: isPatched ? 'init-container' : 'after-subnet',
+  })
+}
+
+function interfaceEnvironment(spec: BuiltSpec, cni: Flannel): readonly object[] {
+  return cni.interface !== undefined || valuesMatch(spec, /iface|public.ip/i) ? [] : [NODE_INTERFACE]
+}
+
+/**
+ * A connection to the `kubernetes` Service that is opened before kube-proxy has written its rules hangs for 30 seconds,
+ * so flanneld uses the endpoint, as kube-proxy does. Given its node's name, it also retries instead of exiting while the
+ * endpoint is down, as a virtual IP is after a power cut.
+ */
+function apiEnvironment({ endpoint }: BuiltSpec): readonly object[] {
+  return [
+    { name: 'KUBERNETES_SERVICE_HOST', value: endpoint.host },
+    { name: 'KUBERNETES_SERVICE_PORT', value: String(endpoint.port) },
+    { name: 'NODE_NAME', valueFrom: { fieldRef: { fieldPath: 'spec.nodeName' } } },
+  ]
+}
+
+function valuesMatch({ network }: BuiltSpec, pattern: RegExp): boolean {
+  return pattern.test(JSON.stringify(network.cni.values ?? {}))
+}
+
+/** Flannel in upstream's layout, newest first: with the node's address as its interface, and without. */
 export function earlierFlannel(spec: BuiltSpec): readonly EarlierComponent[] {
   const { cni } = spec.network
   if (cni.kind !== 'flannel' || isBundled(spec, 'flannel')) return []
-  const earlier = { component: withValues(component(spec, cni, []), cni.values) }
-  // A VM has one interface, so the fix makes no difference to it.
-  if (spec.machines.every(({ kind }) => kind === 'vm')) return [earlier]
+  const earlier = (environment: readonly object[]): EarlierComponent => ({
+    component: withValues(component(spec, cni, { environment, cniFile: 'init-container' }), cni.values),
+  })
+  // A VM has one interface, so the default route is the right one.
   const note =
     "Flannel uses the interface of each node's default route until it is next updated. If a node's address is on another interface, set `network.cni.interface`"
-  return [{ ...earlier, note }]
+  const isOnVms = spec.machines.every(({ kind }) => kind === 'vm')
+  return [earlier(interfaceEnvironment(spec, cni)), isOnVms ? earlier([]) : { ...earlier([]), note }]
 }
 
-function component(spec: BuiltSpec, cni: Flannel, environment: readonly object[]): Component {
+function component(spec: BuiltSpec, cni: Flannel, layout: Layout): Component {
   return {
     name: 'flannel',
     namespace: NAMESPACE,
-    source: { from: 'objects', version: cni.version, objects: objects(spec, cni, environment) },
+    source: { from: 'objects', version: cni.version, objects: objects(spec, cni, layout) },
     waitsFor: [],
     owner: 'runner',
     stateful: false,
@@ -47,7 +99,7 @@ function component(spec: BuiltSpec, cni: Flannel, environment: readonly object[]
   }
 }
 
-function objects(spec: BuiltSpec, cni: Flannel, environment: readonly object[]): readonly KubeObject[] {
+function objects(spec: BuiltSpec, cni: Flannel, layout: Layout): readonly KubeObject[] {
   const backend = { vxlan: { Type: 'vxlan' }, 'host-gw': { Type: 'host-gw' }, wireguard: { Type: 'wireguard' } }[
     cni.backend
   ]
@@ -100,13 +152,23 @@ function objects(spec: BuiltSpec, cni: Flannel, environment: readonly object[]):
       metadata: { name: 'kube-flannel-cfg', namespace: NAMESPACE, labels: LABELS },
       data: config,
     },
-    daemonSet(cni, digest(config), environment),
+    daemonSet(cni, digest(config), layout),
   ]
 }
 
 /** flanneld reads its configuration only at startup, so an annotation with its digest rolls the pods on a change. */
-function daemonSet(cni: Flannel, configDigest: string, environment: readonly object[]): KubeObject {
+function daemonSet(cni: Flannel, configDigest: string, { environment, cniFile }: Layout): KubeObject {
   const image = `ghcr.io/flannel-io/flannel:v${cni.version}`
+  const cniMount = { name: 'cni', mountPath: '/etc/cni/net.d' }
+  const configMount = { name: 'flannel-cfg', mountPath: '/etc/kube-flannel/' }
+  const copyFirst = {
+    name: 'install-cni',
+    image,
+    command: ['cp'],
+    args: ['-f', '/etc/kube-flannel/cni-conf.json', FLANNEL_CNI_FILE],
+    volumeMounts: [cniMount, configMount],
+  }
+  const hasHook = cniFile === 'after-subnet'
   return {
     apiVersion: 'apps/v1',
     kind: 'DaemonSet',
@@ -137,16 +199,7 @@ function daemonSet(cni: Flannel, configDigest: string, environment: readonly obj
               args: ['-f', '/flannel', '/opt/cni/bin/flannel'],
               volumeMounts: [{ name: 'cni-plugin', mountPath: '/opt/cni/bin' }],
             },
-            {
-              name: 'install-cni',
-              image,
-              command: ['cp'],
-              args: ['-f', '/etc/kube-flannel/cni-conf.json', '/etc/cni/net.d/10-flannel.conflist'],
-              volumeMounts: [
-                { name: 'cni', mountPath: '/etc/cni/net.d' },
-                { name: 'flannel-cfg', mountPath: '/etc/kube-flannel/' },
-              ],
-            },
+            ...(hasHook ? [] : [copyFirst]),
           ],
           containers: [
             {
@@ -165,12 +218,14 @@ function daemonSet(cni: Flannel, configDigest: string, environment: readonly obj
                 { name: 'CONT_WHEN_CACHE_NOT_READY', value: 'false' },
                 ...environment,
               ],
+              ...(hasHook && { lifecycle: { postStart: { exec: { command: ['sh', '-c', INSTALL_CNI_FILE] } } } }),
               resources: { requests: { cpu: '100m', memory: '50Mi' } },
               securityContext: { privileged: false, capabilities: { add: ['NET_ADMIN', 'NET_RAW'] } },
               volumeMounts: [
                 { name: 'run', mountPath: '/run/flannel' },
-                { name: 'flannel-cfg', mountPath: '/etc/kube-flannel/' },
+                configMount,
                 { name: 'xtables-lock', mountPath: '/run/xtables.lock' },
+                ...(hasHook ? [cniMount] : []),
               ],
             },
           ],

@@ -21,6 +21,7 @@ const HOST_FIXES = [
   { id: 'keep-host-name', description: 'stop cloud-init from resetting the host name at boot' },
   { id: 'k3s-flannel-interface', description: "run Flannel on the interface that has the node's address" },
   { id: 'node-shutdown', description: 'stop the pods when the node shuts down' },
+  { id: 'flannel-boot', description: 'start pods only once Flannel runs after a reboot' },
 ] as const
 
 /** The fixes that a recipe includes. */

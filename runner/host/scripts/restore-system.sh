@@ -30,7 +30,7 @@ rmdir /etc/cni/before-slipway 2>/dev/null || true
 rm -f /etc/systemd/system/slipway-firewall.service /etc/modules-load.d/slipway.conf /etc/sysctl.d/90-slipway.conf \
   /etc/containerd/conf.d/slipway-folders.toml /etc/apt/sources.list.d/slipway-*.list /etc/apt/keyrings/slipway-* /var/lib/slipway/prepared || exit 1
 rm -f /etc/cloud/cloud.cfg.d/99-slipway-hostname.cfg /etc/crio/crio.conf.d/50-slipway.conf \
-  /etc/containers/registries.conf.d/50-slipway.conf || exit 1
+  /etc/containers/registries.conf.d/50-slipway.conf /etc/tmpfiles.d/slipway-flannel.conf || exit 1
 rm -f /etc/systemd/system/kubelet.service.d/50-slipway.conf /etc/systemd/system/kubelet.service.d/slipway-*.conf || exit 1
 # Registry logins, CAs and the proxy. The runtime holds them in memory too.
 if grep -qx '# Registry logins from Slipway' /etc/containerd/config.toml 2>/dev/null; then rm -f /etc/containerd/config.toml || exit 1; fi

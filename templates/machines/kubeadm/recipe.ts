@@ -5,6 +5,7 @@ import type { HostRecipe } from '../../../src/core/model/steps/host.ts'
 import { cloudInitFiles, hostNameFiles } from '../common/cloud-init.ts'
 import { CONTAINERD_SOCKET, containerdFiles } from './containerd.ts'
 import { CRIO_SOCKET, crioFiles } from './crio.ts'
+import { flannelFiles } from './flannel.ts'
 import { hostFirewall } from '../common/firewall.ts'
 import { AUTOMATIC_UPDATES, maskedUnits, systemSettings } from '../common/system.ts'
 import { guestAgentPackages } from '../common/guest-agent.ts'
@@ -47,6 +48,7 @@ export function hostRecipe(
       ...cloudInitFiles(machine),
       ...swapFiles(machine, fixes),
       ...hostNameFiles(machine, fixes),
+      ...flannelFiles(spec, fixes),
     ],
     services: [
       { unit: crio ? 'crio.service' : 'containerd.service', state: 'enabled' },
