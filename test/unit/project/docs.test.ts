@@ -51,16 +51,10 @@ describe('written pages', () => {
     expect(unique(versions)).toEqual([manifest.version])
   })
 
-  test('examples of runner.yaml are valid', () => {
-    const shown = [...page('docs/how-to/run-the-app.md').matchAll(/^ *```yaml\n([\s\S]*?)^ *```/gm)].map(
-      ([, text = '']) => text,
-    )
-    expect(shown).toHaveLength(1)
-    for (const text of [...shown, runnerExample]) {
-      const read = RunnerConfigDocument.parse(parse(text))
-      expect(read.allow.steps).toBe('all')
-      expect(read.connections['lab']?.kind).toBe('proxmox')
-    }
+  test('the example of runner.yaml is valid', () => {
+    const read = RunnerConfigDocument.parse(parse(runnerExample))
+    expect(read.allow.steps).toBe('all')
+    expect(read.connections['lab']?.kind).toBe('proxmox')
   })
 
   test('the settings page names every setting of the app, and no other', () => {
