@@ -90,6 +90,8 @@ export interface RealEnvironment extends AsyncDisposable {
   /** The most recently started runner. */
   readonly runner: Child
   startRunner(): Promise<Child>
+  /** Stops the app and the runner, and starts them with another `slipway` command and the same state. */
+  switchRelease(command: Command): Promise<void>
   allow(changes: Readonly<Record<string, unknown>>): void
   /** Adds keys and connections to `runner.yaml`, and restarts the runner. */
   configure(settings: { readonly connections?: object; readonly previews?: object }): Promise<void>
@@ -145,7 +147,7 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
     await forge.grant(REPOSITORY, 'ada', 'write')
     await forge.grant(REPOSITORY, 'grace', 'write')
 
-    const { command = checkoutCommand(ROOT) } = options
+    let { command = checkoutCommand(ROOT) } = options
     const start = async (name: string, args: readonly string[], env: object, until: RegExp): Promise<Child> => {
       const child = await startChild(name, args, {
         command,
@@ -159,7 +161,7 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
     const environment = await appEnvironment(forge, folder)
     const dashboardToken = crypto.randomUUID()
     const settings = { ...environment, ...options.appSettings, SLIPWAY_DASHBOARD_TOKEN: dashboardToken }
-    const app = await start('app', ['serve'], settings, /listening/)
+    let app = await start('app', ['serve'], settings, /listening/)
     const appUrl = `http://127.0.0.1:${/listening.*port\W+(\d+)/.exec(readFileSync(join(folder, 'app.log'), 'utf8'))?.[1]}`
     await forge.setWebhook(`${appUrl}/webhooks/github`, environment.SLIPWAY_GITHUB_WEBHOOK_SECRET)
     const slipway = async (...args: readonly string[]): Promise<string> =>
@@ -258,12 +260,21 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
       proxmox,
       exchanges,
       folder,
-      app,
+      get app() {
+        return app
+      },
       dashboardUrl: `${appUrl}/sign-in#token=${dashboardToken}`,
       get runner() {
         return runner
       },
       startRunner: async () => (runner = await launch()),
+      async switchRelease(next) {
+        await runner.stop()
+        await app.stop()
+        command = next
+        app = await start('app', ['serve'], { ...settings, SLIPWAY_LISTEN: new URL(appUrl).host }, /listening/)
+        await site.startRunner()
+      },
       allow,
       async configure({ connections, ...rest }) {
         const now = parse(readFileSync(runnerYaml, 'utf8')) as { connections: object }

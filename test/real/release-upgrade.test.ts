@@ -1,0 +1,87 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { localPath } from '../../lab/artifacts/local-path.ts'
+import { postgresql } from '../../lab/components/postgresql.ts'
+import { newAgeKey } from '../../src/secrets/age.ts'
+import { starterSops } from '../../templates/starters/repository.ts'
+import { checkoutCommand } from '../../tour/child.ts'
+import { CURRENT, unpackRelease } from '../integration/release.ts'
+import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
+import { REPOSITORY } from './environment.ts'
+
+/** The commit of the previous release. */
+const RELEASE = '992d0d0c'
+const OPTIONS = {
+  images: [postgresql],
+  controllers: [
+    { reference: `docker.io/rancher/local-path-provisioner:v${localPath.version}`, artifact: localPath, user: 'root' },
+  ],
+  charts: { 'cloudnative-pg': 'https://cloudnative-pg.github.io/charts' },
+} as const
+const missing = missingForComponents(OPTIONS)
+const CLUSTER_SECONDS = 360
+
+/** The bundle update adds the restore drill to these dumps. They never come due, so the bucket need not exist. */
+const SECTIONS = `  components:
+    local-path: { default: true }
+    postgresql: { storage: { size: 1Gi } }
+  backup:
+    postgresql: { schedule: '0 0 29 2 *', s3: { endpoint: 'https://s3.invalid', bucket: dumps, secret: dumps-s3 } }
+`
+
+/** The name, UID and restart counts of every pod that does not belong to a Job. */
+async function podLives(cluster: ComponentCluster): Promise<readonly string[]> {
+  const columns = 'custom-columns=:.metadata.name,:.metadata.uid,:.status.containerStatuses[*].restartCount'
+  const table = await cluster.kubectl('get', 'pods', '-A', '-l', '!job-name', '--no-headers', '-o', columns)
+  return table.split('\n').map((row) => row.trim().replaceAll(/ +/g, ' '))
+}
+
+test.skipIf(missing !== undefined)(
+  `this release takes over a cluster of ${RELEASE}, and no pod restarts${missing === undefined ? '' : ` (${missing})`}`,
+  async () => {
+    const cluster = await openComponentCluster({ ...OPTIONS, command: checkoutCommand(unpackRelease(RELEASE)) })
+    onTestFinished(async ({ task }) => {
+      if (task.result?.state === 'fail') await cluster.explainFailure()
+      await cluster[Symbol.asyncDispose]()
+    })
+    const { site, checkout } = cluster
+    const spec = (workers: number): string =>
+      cluster.spec(workers, SECTIONS).replace('engine: flux', 'engine: flux, secrets: { sops: true, separate: true }')
+    await cluster.apply(spec(1), { '.sops.yaml': starterSops('home', [(await newAgeKey()).recipient]) })
+
+    // The test reaches the cluster with this checkout's code, which may raise the format of the runner's state.
+    await site.runner.stop()
+    const inDatabase = (command: string) => cluster.kubectl('-n', 'postgresql', ...command.split(' '))
+    const ready = 'wait pod/postgresql-1 --for=condition=Ready --timeout=10s'
+    await cluster.until('the database', () => inDatabase(ready), CLUSTER_SECONDS)
+    await cluster.until('the dumps', () => inDatabase('get cronjob postgresql-dump'), CLUSTER_SECONDS)
+    expect(await inDatabase('get cronjobs')).not.toContain('drill')
+    const before = await podLives(cluster)
+    console.log(before.join('\n'))
+    const expectSamePods = async () => expect(await podLives(cluster)).toEqual(expect.arrayContaining([...before]))
+
+    await site.switchRelease(checkoutCommand(CURRENT))
+    expect(await site.stepsLeft(spec(1))).toEqual([])
+
+    console.log(
+      await checkout.run(`git switch --quiet --create bundle && slipway render
+git add --all && git commit --quiet --message bundle && git push --quiet origin bundle && git switch --quiet main`),
+    )
+    const pull = await checkout.openPullRequest('bundle')
+    console.log(await site.plan(pull))
+    await site.forge.merge(REPOSITORY, pull.number, 'ada')
+    await cluster.until(
+      'the rollout',
+      async () => {
+        const comments = await site.forge.comments(REPOSITORY, pull.number)
+        expect(comments.map(({ body }) => body).join('\n')).toContain('Rolled out to `home`')
+      },
+      CLUSTER_SECONDS,
+    )
+    expect(await inDatabase('get cronjobs')).toContain('postgresql-drill')
+    await expectSamePods()
+
+    // The first run of the new runner must leave the existing nodes alone too.
+    expect(await cluster.apply(spec(2))).toContain('3 nodes')
+    await expectSamePods()
+  },
+)
