@@ -21,29 +21,36 @@ spec:
 `
 }
 
+/** A person's age recipient, with the name for its comment in `.sops.yaml`. */
+export interface NamedRecipient {
+  readonly name: string
+  readonly recipient: string
+}
+
 /**
  * A `.sops.yaml` for one cluster. Recipients are listed one per line, the form in which `slipway secrets init` tells
  * users to add them.
  * @param recovery - Recipients whose identities are stored offline.
  */
-export function starterSops(name: string, recovery: readonly string[]): string {
+export function starterSops(name: string, recovery: readonly string[], user?: NamedRecipient): string {
   return `# Who can decrypt which files. After a change, run: slipway secrets updatekeys .
 creation_rules:
-${sopsRule(name, recovery)}`
+${sopsRule(name, recovery, user)}`
 }
 
 /**
- * The creation rule that encrypts a cluster's manifests to the recovery recipients.
+ * The creation rule that encrypts a cluster's manifests to the recovery recipients and the user.
  * @throws RangeError if a value is not a recipient, in particular if it is an identity (`AGE-SECRET-KEY-…`).
  */
-export function sopsRule(name: string, recovery: readonly string[]): string {
-  if (!recovery.every((recipient) => recipient.startsWith('age1')))
+export function sopsRule(name: string, recovery: readonly string[], user?: NamedRecipient): string {
+  const all = [...recovery.map((recipient) => ({ name: 'recovery', recipient })), ...(user ? [user] : [])]
+  if (!all.every(({ recipient }) => recipient.startsWith('age1')))
     throw new RangeError('an age recipient starts with age1; never put a private identity here')
   return `  - path_regex: ^clusters/${name}/.*\\.sops\\.ya?ml$
     encrypted_regex: ^(data|stringData)$
     key_groups:
       - age:
-${recovery.map((recipient) => `          - ${recipient} # recovery\n`).join('')}`
+${all.map((one) => `          - ${one.recipient} # ${one.name}\n`).join('')}`
 }
 
 /** A `.gitignore` for files that must never be committed. */

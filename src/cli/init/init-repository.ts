@@ -13,7 +13,7 @@ import { writablePath } from '../../forge/local/working-copy.ts'
 import { clustersIn, NO_ORIGIN, readClusters, type Workspace } from '../workspace/clusters.ts'
 import type { Call } from '../call.ts'
 import { RECOVERY_FILE } from '../secrets/recovery-key.ts'
-import { recoveryOf, sopsFor } from './recipients.ts'
+import { type FindUser, recoveryOf, sopsFor } from './recipients.ts'
 import { starterOf, type StarterOptions } from './starter.ts'
 import { extend, writeNew } from './write-files.ts'
 import { resolvePath } from '../resolve-path.ts'
@@ -49,6 +49,7 @@ export type InitResult =
 export async function initRepository(
   workspace: Workspace,
   { options, args, globals, terminal, invocation }: Call<InitOptions>,
+  findUser?: FindUser,
 ): Promise<InitResult> {
   const { copy } = workspace
   const name = args[0] ?? STARTER.name
@@ -94,7 +95,7 @@ export async function initRepository(
   if (seeds && !present.includes(name)) for (const [path, content] of secretsSeed(spec)) put(path, content)
   for (const [path, content] of samples) put(path, content)
   put(existingName(POLICY_FILE), starterPolicy())
-  const sops = sopsFor(name, recovery?.recipients ?? [], sopsBefore)
+  const sops = await sopsFor(name, recovery?.recipients ?? [], sopsBefore, findUser)
   if (sops !== undefined && sops !== sopsBefore) writeFileSync(target('.sops.yaml'), sops)
   files.push({
     path: '.sops.yaml',
@@ -109,7 +110,7 @@ export async function initRepository(
   const note = (text: string, about: InitNote['about'] = 'cluster'): void => void notes.push({ about, text })
   if (has(RECOVERY_FILE, 'written'))
     note(
-      `${RECOVERY_FILE} decrypts all secrets and backups of this repository. Move it to a safe place off this machine.`,
+      `${RECOVERY_FILE} decrypts all secrets and backups of this repository. Move it to a safe place off this machine. To read Secrets without it, first run: ${invocation} secrets init`,
       'recovery-key',
     )
   if (!present.includes(name)) {

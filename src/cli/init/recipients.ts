@@ -1,4 +1,4 @@
-import { sopsRule, starterSops } from '../../../templates/starters/repository.ts'
+import { type NamedRecipient, sopsRule, starterSops } from '../../../templates/starters/repository.ts'
 import { Problem } from '../../core/base/problem.ts'
 import { newAgeKey } from '../../secrets/age.ts'
 import { parseConfigFile, findRule } from '../../secrets/sops/index.ts'
@@ -34,11 +34,15 @@ export async function recoveryOf(
   return { recipients: [pair.recipient], identity: `# public key: ${pair.recipient}\n${pair.identity}\n` }
 }
 
+/** Returns the user's own recipient, which is none of the recovery recipients. */
+export type FindUser = (recovery: readonly string[]) => Promise<NamedRecipient | undefined>
+
 /**
  * `.sops.yaml` with a rule for the cluster's secrets, or `undefined` if no rule can be appended or there are no
  * recipients.
+ * @param findUser - Called only if a rule is written, because it may create an identity.
  */
-export function sopsFor(name: string, recipients: readonly string[], before: string | undefined): string | undefined {
+export async function sopsFor(name: string, recipients: readonly string[], before: string | undefined, findUser?: FindUser): Promise<string | undefined> {
   const hasRule = (text: string): boolean => {
     try {
       return findRule(parseConfigFile('.sops.yaml', text), `clusters/${name}/apps/secret.sops.yaml`) !== undefined
@@ -47,8 +51,8 @@ export function sopsFor(name: string, recipients: readonly string[], before: str
       throw error
     }
   }
-  if (before === undefined) return starterSops(name, recipients)
+  if (before === undefined) return starterSops(name, recipients, await findUser?.(recipients))
   if (hasRule(before)) return before
-  const after = `${before.trimEnd()}\n${sopsRule(name, recipients)}`
-  return recipients.length > 0 && hasRule(after) ? after : undefined
+  const extended = (user?: NamedRecipient): string => `${before.trimEnd()}\n${sopsRule(name, recipients, user)}`
+  return recipients.length > 0 && hasRule(extended()) ? extended(await findUser?.(recipients)) : undefined
 }

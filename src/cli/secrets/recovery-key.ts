@@ -28,7 +28,8 @@ export async function recoveryCommand(
   return `SOPS_AGE_KEY_FILE=${shellQuote(key)} ${call.invocation} secrets updatekeys -y ${shellQuote(relative(directory, root) || '.')}`
 }
 
-async function recipientsIn(file: string): Promise<readonly string[]> {
+/** The recipients of the identities in a key file. */
+export async function recipientsIn(file: string): Promise<readonly string[]> {
   try {
     return await Promise.all(parseIdentities(readFileSync(file, 'utf8'), { file }).map(ageRecipient))
   } catch {

@@ -1,5 +1,4 @@
 import { existsSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { type Keystore, type ProxmoxConnection, type RunnerConfig, siteKey } from '../../../runner/index.ts'
 import { STARTER } from '../../../templates/starters/cluster.ts'
 import { starterPolicy } from '../../../templates/starters/repository.ts'
@@ -10,7 +9,6 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
 import { type InitOptions, initRepository } from '../init/init-repository.ts'
 import { InvalidHost } from '../init/invalid-option.ts'
-import { RECOVERY_FILE } from '../secrets/recovery-key.ts'
 import { clustersIn, type ParsedCluster, readCluster, readClusters } from '../workspace/clusters.ts'
 import { cancelled, type Dialog } from './dialog.ts'
 import { importIntoSetup } from './import/setup-dialog.ts'
@@ -19,6 +17,7 @@ import { choosePreviews } from './previews.ts'
 import { proposeProxmoxCluster } from './proxmox-cluster.ts'
 import { connectProxmox } from './proxmox-connection.ts'
 import { isUntracked, type SetupContext } from './site.ts'
+import { userRecipient, warnAboutRecoveryKey } from './user-identity.ts'
 import { writeRunnerFile } from './write-runner-file.ts'
 
 /** Writes whichever of the policy, the cluster and `runner.yaml` is missing. */
@@ -60,8 +59,7 @@ export async function writeRepositoryFiles(
   dialog.done(`Cluster ${name}:\n${machines.join('\n')}`)
   if (written.length > 0) dialog.done(`Wrote ${summarize(written)}`)
   // The run that wrote the key may have been interrupted before this warning.
-  if (existsSync(join(root, RECOVERY_FILE)))
-    dialog.warn(`${RECOVERY_FILE} decrypts all secrets and backups. Move it to a safe place off this machine.`)
+  await warnAboutRecoveryKey(context)
   if (runner === undefined && spec.machines.some(({ kind }) => kind === 'host')) await authorizeKey(dialog, keys)
   return { spec, written }
 }
@@ -165,10 +163,11 @@ async function chooseMachines(
 
 /** Writes what `slipway init` writes, and returns the new paths. */
 async function runInit(
-  { call, dialog, runner, workspace }: SetupContext,
+  context: SetupContext,
   name: string,
   machines: InitOptions,
 ): Promise<readonly string[]> {
+  const { call, dialog, runner, workspace } = context
   const { engine, distribution, recovery, vlan, sshKey } = call.options
   const result = await initRepository(workspace, {
     ...call,
@@ -181,7 +180,7 @@ async function runInit(
       ...(vlan && { vlan }),
       ...(sshKey && { sshKey }),
     },
-  })
+  }, (recipients) => userRecipient(context, recipients))
   if ('problems' in result)
     throw new Problem({
       code: 'cli.spec',

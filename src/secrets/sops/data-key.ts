@@ -41,7 +41,7 @@ export async function decryptDataKey(
         ? `no available identity can decrypt the file; its recipients are ${recipients.join('; ')}`
         : `only ${parts.length} of the ${needed} required key groups can be decrypted; the groups are ${recipients.join('; ')}`,
       where,
-      `Use the identity of one of these recipients, or ask one of them to add yours.${identities.some(isPluginIdentity) ? ' AGE-PLUGIN- identities work only with sops itself.' : ''}${unsupportedKeys(metadata)}`,
+      `Set SOPS_AGE_KEY_FILE to the identity of one of these recipients, such as your recovery key. To become a recipient yourself, run slipway secrets init.${identities.some(isPluginIdentity) ? ' AGE-PLUGIN- identities work only with sops itself.' : ''}${unsupportedKeys(metadata)}`,
     )
   }
   const dataKey = metadata.keyGroups.length > 1 ? combine(parts) : parts[0]

@@ -296,8 +296,8 @@ describe('the recovery key from slipway init', () => {
     using ada = await started()
     const recovery = join(ada.folder, '.slipway/recovery.agekey')
     const asks = async (): Promise<void> => {
-      expect((await ada.run(['decrypt', FILE])).err).toContain('or ask one of them to add yours')
-      expect((await ada.run(['init'])).out).toContain('Ask an existing recipient')
+      expect((await ada.run(['decrypt', FILE])).err).toContain('such as your recovery key')
+      expect((await ada.run(['init'])).out).toContain('Fetch your recovery key')
     }
     const { identity } = await newAgeKey()
     writeFileSync(recovery, `${identity}\n`)

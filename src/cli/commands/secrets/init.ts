@@ -1,11 +1,10 @@
-import { appendFileSync, chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { Problem } from '../../../core/base/problem.ts'
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { findRepositoryRoot } from '../../../forge/local/working-copy.ts'
-import { ageRecipient, newAgeKey, newHybridAgeKey } from '../../../secrets/age.ts'
-import { parseIdentities, parseConfigFile } from '../../../secrets/sops/index.ts'
+import { parseConfigFile } from '../../../secrets/sops/index.ts'
 import type { CommandSpec } from '../../command.ts'
-import { identityFile, isExposed } from '../../secrets/identities.ts'
+import { identityFile } from '../../secrets/identities.ts'
+import { ensureIdentity, RECIPIENT_NAME, restrictIdentityFile } from '../../secrets/own-identity.ts'
 import { recoveryCommand } from '../../secrets/recovery-key.ts'
 import { optionError } from '../../secrets/process-files.ts'
 import { workingDirectory } from '../../secrets/working-directory.ts'
@@ -42,19 +41,15 @@ export const secretsInit: CommandSpec<InitFlags> = {
         'the value of --recovery is not an age recipient',
         'Pass the public key, which starts with age1.',
       )
-    const { recipient, made } = await ensureIdentity(file, options.postQuantum === true)
-    if (isExposed(file)) {
-      chmodSync(file, 0o600)
-      printError(
-        `! ${file} was readable by other users. Its mode is now 0600. If others use this machine, generate a new identity.\n`,
-      )
-    }
+    const { recipient, made } = await ensureIdentity(file, { hybrid: options.postQuantum === true })
+    const exposure = restrictIdentityFile(file)
+    if (exposure !== undefined) printError(`! ${exposure}\n`)
     print(`${made ? '+' : '·'} ${file}${made ? '' : ' (unchanged)'}\n  your recipient: ${recipient}\n`)
 
     const copy = await findRepositoryRoot(workingDirectory({ globals, terminal }))
     const path = join(copy.root, '.sops.yaml')
     const who = options.name ?? environment['USER'] ?? environment['LOGNAME'] ?? 'me'
-    if (!/^[\w.@ -]{1,40}$/.test(who))
+    if (!RECIPIENT_NAME.test(who))
       throw optionError(
         'the name is not valid for a comment in .sops.yaml',
         'Pass --name with up to 40 letters, digits, spaces or the characters _.@-',
@@ -80,35 +75,6 @@ export const secretsInit: CommandSpec<InitFlags> = {
     json({ identityFile: file, made, recipient, config: path, written: !present, named: isNamed })
     return 0
   },
-}
-
-/** Returns the user's recipient, generating an identity if the file has none. */
-async function ensureIdentity(
-  file: string,
-  hybrid: boolean,
-): Promise<{ readonly recipient: string; readonly made: boolean }> {
-  if (existsSync(file)) {
-    if (!statSync(file).isFile())
-      throw new Problem({
-        code: 'secrets.identity',
-        what: 'the identity path is not a regular file',
-        where: file,
-        remedy: 'Move it, or set SOPS_AGE_KEY_FILE to another path.',
-        retry: 'never',
-      })
-    const first = parseIdentities(readFileSync(file, 'utf8'), { file }).find((identity) =>
-      identity.toUpperCase().startsWith('AGE-SECRET-KEY-'),
-    )
-    if (first !== undefined) return { recipient: await ageRecipient(first), made: false }
-  }
-  const pair = hybrid ? await newHybridAgeKey() : await newAgeKey()
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
-  const text = `# public key: ${pair.recipient}\n${pair.identity}\n`
-  // Append, because a file without an identity may still contain the user's comments.
-  if (existsSync(file)) appendFileSync(file, text)
-  else writeFileSync(file, text, { flag: 'wx', mode: 0o600 })
-  chmodSync(file, 0o600)
-  return { recipient: pair.recipient, made: true }
 }
 
 function newConfig(who: string, recipient: string, recovery: string | undefined): string {
@@ -159,7 +125,7 @@ function joinInstructions(add: string, recovery: string | undefined): string {
     'You are not a recipient yet. On a branch:',
     `  1. ${add}`,
     recovery === undefined
-      ? '  2. Ask an existing recipient to run on that branch: slipway secrets updatekeys .'
+      ? '  2. Fetch your recovery key and run: SOPS_AGE_KEY_FILE=RECOVERY_KEY slipway secrets updatekeys .\n     In a team, an existing recipient can run that command with their own key.'
       : `  2. Grant yourself access with the recovery key: ${recovery}`,
     '',
   ].join('\n')
