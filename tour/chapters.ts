@@ -154,7 +154,7 @@ function clusterText(engine: EngineName, mirror: string): string {
 
 function withThirdWorker(spec: string): string {
   return spec
-    .replace('w-{1..2} # two machines', 'w-{1..3} # three machines')
+    .replace('w-{1..2}', 'w-{1..3}')
     .replace(
       /( {4}- name: w-\{1\.\.3\}[\s\S]*?disk: 60GiB\n)/,
       (group) => `${group}      labels: { homelab/shelf: upper }\n`,

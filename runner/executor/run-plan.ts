@@ -24,6 +24,7 @@ const UNREACHABLE_CODES: ReadonlySet<string> = new Set([
   'ssh.unreachable',
   'kube.unreachable',
   'host.server-silent',
+  'source.unreachable',
   'runner.app-unreachable',
   'store.unavailable',
 ])

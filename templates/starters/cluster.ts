@@ -1,6 +1,33 @@
 import { CLUSTER_SCHEMA_FILE } from '../../src/core/spec/layout.ts'
 import { formatAddress, parseAddress } from '../../src/core/base/ipv4.ts'
 
+export interface VmSize {
+  readonly cores: number
+  /** As in the cluster file, such as `8GiB`. */
+  readonly memory: string
+  readonly disk: string
+}
+
+/** The number of VMs and their sizes. */
+export interface ClusterShape {
+  readonly controlPlanes: number
+  readonly workers: number
+  readonly controlPlaneSize: VmSize
+  readonly workerSize: VmSize
+}
+
+export const STARTER_SHAPE: ClusterShape = {
+  controlPlanes: 1,
+  workers: 2,
+  controlPlaneSize: { cores: 2, memory: '4GiB', disk: '40GiB' },
+  workerSize: { cores: 4, memory: '8GiB', disk: '60GiB' },
+}
+
+export const machineCount = ({ controlPlanes, workers }: ClusterShape): number => controlPlanes + workers
+
+/** Several control planes share one more address for the API, after those of the machines. */
+export const addressCount = (shape: ClusterShape): number => machineCount(shape) + (shape.controlPlanes > 1 ? 1 : 0)
+
 /** The answers that `slipway init` needs for a cluster on Proxmox. */
 export interface StarterAnswers {
   /** DNS label. */
@@ -9,8 +36,10 @@ export interface StarterAnswers {
   readonly connection: string
   /** Proxmox node. */
   readonly node: string
-  /** The node of each worker. Defaults to `node`. */
-  readonly workerNodes?: readonly string[]
+  /** The node of each VM, control planes first. Defaults to `node`. */
+  readonly nodes?: readonly string[]
+  /** Defaults to {@link STARTER_SHAPE}. */
+  readonly shape?: ClusterShape
   readonly storage: string
   readonly imageStorage: string
   readonly bridge: string
@@ -23,9 +52,9 @@ export interface StarterAnswers {
   readonly distribution?: HostAnswers['distribution']
   /** Default gateway, such as `10.4.0.1`. */
   readonly gateway: string
-  /** The first of three consecutive addresses, with its prefix length, such as `10.4.0.11/24`. */
+  /** The first of the consecutive addresses, with its prefix length, such as `10.4.0.11/24`. */
   readonly firstAddress: string
-  /** The first of three consecutive VM IDs. */
+  /** The first of the consecutive VM IDs. */
   readonly firstId: number
   readonly engine: 'flux' | 'argocd' | 'fleet'
   /** age recipients that backups are encrypted to. Without them, backups are not configured. */
@@ -46,15 +75,20 @@ export const STARTER: StarterAnswers = {
   engine: 'flux',
 }
 
-/** A valid `cluster.yaml` with one control plane and two workers. */
+/** A valid `cluster.yaml` for VMs on Proxmox. */
 export function starterCluster(answers: StarterAnswers = STARTER): string {
-  const [address = '', prefix = '24'] = answers.firstAddress.split('/')
-  const worker = formatAddress((parseAddress(address) ?? 0) + 1)
-  const { pool, vlan, authorizedKey, imageStorage, workerNodes = [answers.node] } = answers
-  const workerNode = new Set(workerNodes).size === 1 ? workerNodes[0] : `[${workerNodes.join(', ')}]`
+  const { pool, vlan, authorizedKey, imageStorage, shape = STARTER_SHAPE } = answers
+  const endpoint =
+    shape.controlPlanes > 1
+      ? `  endpoint: { address: ${addressAt(answers, machineCount(shape))}, managedBy: kube-vip } # the control planes share this address\n`
+      : ''
+  const machines = [
+    vmEntry(answers, { prefix: 'cp', role: 'control-plane', offset: 0, count: shape.controlPlanes }, shape.controlPlaneSize),
+    vmEntry(answers, { prefix: 'w', role: 'worker', offset: shape.controlPlanes, count: shape.workers }, shape.workerSize),
+  ]
   return clusterYaml(
     { ...answers, distribution: answers.distribution ?? 'kubeadm' },
-    `  providers:
+    `${endpoint}  providers:
     pve:
       kind: proxmox
       connection: ${answers.connection} # its URL and API token are in runner.yaml, outside this repository
@@ -63,26 +97,37 @@ ${pool === undefined ? '' : `      pool: ${pool} # the API token's privileges on
 ${imageStorage === STARTER.imageStorage ? '' : `      imageStorage: ${imageStorage}\n`}      bridge: ${answers.bridge}
 ${vlan === undefined ? '' : `      vlan: ${vlan}\n`}      gateway: ${answers.gateway}
 ${authorizedKey === undefined ? '' : `      authorizedKeys: # these keys can log in as the user slipway\n        - ${authorizedKey}\n`}  machines:
-    - name: cp-1
-      role: control-plane
-      provider: pve
-      node: ${answers.node}
-      id: ${answers.firstId}
-      address: ${address}/${prefix}
-      cores: 2
-      memory: 4GiB
-      disk: 40GiB
-    - name: w-{1..2} # two machines, with consecutive IDs and addresses
-      role: worker
-      provider: pve
-      node: ${workerNode}
-      id: ${answers.firstId + 1}..
-      address: ${worker}../${prefix}
-      cores: 4
-      memory: 8GiB
-      disk: 60GiB
-`,
+${machines.join('')}`,
   )
+}
+
+function addressAt({ firstAddress }: StarterAnswers, offset: number): string {
+  return formatAddress((parseAddress(firstAddress.split('/')[0] ?? '') ?? 0) + offset)
+}
+
+interface VmGroup {
+  readonly prefix: string
+  readonly role: 'control-plane' | 'worker'
+  /** The number of VMs before it. */
+  readonly offset: number
+  readonly count: number
+}
+
+function vmEntry(answers: StarterAnswers, { prefix, role, offset, count }: VmGroup, size: VmSize): string {
+  if (count === 0) return ''
+  const nodes = answers.nodes?.slice(offset, offset + count) ?? [answers.node]
+  const name = count === 1 ? `${prefix}-1` : `${prefix}-{1..${count}} # a range gets consecutive IDs and addresses`
+  const countUp = count === 1 ? '' : '..'
+  return `    - name: ${name}
+      role: ${role}
+      provider: pve
+      node: ${new Set(nodes).size === 1 ? nodes[0] : `[${nodes.join(', ')}]`}
+      id: ${answers.firstId + offset}${countUp}
+      address: ${addressAt(answers, offset)}${countUp}/${answers.firstAddress.split('/')[1] ?? '24'}
+      cores: ${size.cores}
+      memory: ${size.memory}
+      disk: ${size.disk}
+`
 }
 
 /** An existing machine, reached over SSH. */

@@ -1,5 +1,6 @@
 import { terminalProblems } from '../../core/report/terminal.ts'
 import type { CommandSpec } from '../command.ts'
+import { SHAPE_OPTIONS } from '../init/cluster-shape.ts'
 import { type InitOptions, initRepository } from '../init/init-repository.ts'
 import { openWorkspace } from '../workspace/clusters.ts'
 
@@ -14,6 +15,7 @@ export const init: CommandSpec<InitOptions> = {
     ],
     ['--port <number>', 'SSH port of the hosts that name none (default: 22)'],
     ['--distribution <name>', 'Kubernetes distribution: `kubeadm` or `k3s` (default: kubeadm)'],
+    ...SHAPE_OPTIONS,
     ['--connection <name>', 'Name of the Proxmox connection in runner.yaml (default: lab)'],
     ['--node <name>', 'Proxmox node (default: pve1)'],
     ['--storage <name>', 'Proxmox storage for disks (default: local-lvm)'],
@@ -25,9 +27,9 @@ export const init: CommandSpec<InitOptions> = {
     ['--gateway <address>', 'Network gateway (default: the first address of the subnet, such as 10.4.0.1)'],
     [
       '--first-address <address>',
-      'First of three consecutive addresses, with prefix length (default: 10.4.0.11/24 or the next free ones)',
+      'First of the consecutive addresses, with prefix length (default: 10.4.0.11/24 or the next free ones)',
     ],
-    ['--first-id <id>', 'First of three consecutive VM ids (default: 401 or the next free ones)'],
+    ['--first-id <id>', 'First of the consecutive VM ids (default: 401 or the next free ones)'],
     [
       '--recovery <recipient>',
       'Public age key (age1…) for recovering secrets and backups (default: generate a key pair)',

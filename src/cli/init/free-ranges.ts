@@ -11,11 +11,8 @@ import {
   subnetOf,
 } from '../../core/base/ipv4.ts'
 
-/** The number of machines in the starter cluster. */
-const MACHINES = 3
-
-/** The first VM id, counting from the default, that starts a range which no other cluster uses. */
-export function freeId(others: readonly ClusterSpec[], from = STARTER.firstId, count = MACHINES): number {
+/** The first VM id, counting from `from`, that starts a range which no other cluster uses. */
+export function freeId(others: readonly ClusterSpec[], from: number, count: number): number {
   return firstFree(
     from,
     takenVmIds(others).map((id) => ({ first: id, last: id })),
@@ -24,10 +21,10 @@ export function freeId(others: readonly ClusterSpec[], from = STARTER.firstId, c
 }
 
 /** Like {@link freeId}, for addresses. Includes the prefix length. */
-export function freeAddress(others: readonly ClusterSpec[]): string {
+export function freeAddress(others: readonly ClusterSpec[], count: number): string {
   const usual = parseInterface(STARTER.firstAddress)
   if (usual === undefined) return STARTER.firstAddress
-  return `${formatAddress(firstFree(usual.address, takenAddresses(others), MACHINES))}/${usual.prefix}`
+  return `${formatAddress(firstFree(usual.address, takenAddresses(others), count))}/${usual.prefix}`
 }
 
 /**
@@ -52,11 +49,12 @@ export function freeAddressNear(
 /** The first of the starter cluster's addresses that is in use, if any. */
 export function takenStarterAddress(
   first: number,
+  count: number,
   others: readonly ClusterSpec[],
   alsoTaken: readonly string[],
 ): string | undefined {
   const taken = [...takenAddresses(others), ...single(alsoTaken)]
-  const found = Array.from({ length: MACHINES }, (_, i) => first + i).find((one) => firstFree(one, taken, 1) !== one)
+  const found = Array.from({ length: count }, (_, i) => first + i).find((one) => firstFree(one, taken, 1) !== one)
   return found === undefined ? undefined : formatAddress(found)
 }
 

@@ -1,5 +1,7 @@
 import {
+  addressCount,
   type HostAnswers,
+  machineCount,
   STARTER,
   type StarterAnswers,
   starterCluster,
@@ -12,11 +14,12 @@ import { hostOrAddress, userName } from '../../core/spec/notation.ts'
 import { knownHostKey } from '../workspace/known-host-key.ts'
 import { resolveSshLogin } from '../workspace/ssh-config.ts'
 import { type StarterRunner, starterRunner, starterRunnerForHosts } from '../workspace/starter-runner.ts'
+import { shapeFlags, shapeOf, type ShapeOptions } from './cluster-shape.ts'
 import { freeAddress, freeId } from './free-ranges.ts'
 import { InvalidHost, invalidOption } from './invalid-option.ts'
 import { ownPublicKey } from './own-key.ts'
 
-export interface StarterOptions {
+export interface StarterOptions extends ShapeOptions {
   readonly pool?: string
   readonly vlan?: string
   readonly port?: string
@@ -27,7 +30,7 @@ export interface StarterOptions {
   readonly connection?: string
   readonly node?: string
   /** Chosen by `slipway setup`; not an option of the command line. */
-  readonly workerNodes?: readonly string[]
+  readonly nodes?: readonly string[]
   readonly storage?: string
   readonly imageStorage?: string
   readonly bridge?: string
@@ -72,7 +75,7 @@ export function starterOf(
   if (given.host !== undefined) {
     const vmOption = Object.entries({ '--pool': given.pool, '--vlan': given.vlan, '--ssh-key': given.sshKey }).find(
       ([, value]) => value !== undefined,
-    )?.[0]
+    )?.[0] ?? shapeFlags(given)[0]
     if (vmOption !== undefined)
       throw invalidOption(`${vmOption} applies only to Proxmox VMs`, `Remove ${vmOption} or --host.`)
     const hosts = given.host.map((text) => hostOf(text, given.port, files.knownHosts))
@@ -157,7 +160,8 @@ function answersOf({ name, engine }: Named, given: StarterOptions, others: reado
       throw invalidOption(`"${text}" is not a valid name`, 'Use letters, digits, dots, hyphens and underscores.')
     return text ?? fallback
   }
-  const firstAddress = given.firstAddress ?? freeAddress(others)
+  const shape = shapeOf(given)
+  const firstAddress = given.firstAddress ?? freeAddress(others, addressCount(shape))
   if (firstAddress.toLowerCase() === 'dhcp')
     throw invalidOption('DHCP is not supported for VMs', `Pass a static address such as ${STARTER.firstAddress}.`)
   const first = parseInterface(firstAddress)
@@ -169,14 +173,15 @@ function answersOf({ name, engine }: Named, given: StarterOptions, others: reado
   const gateway = given.gateway ?? formatAddress(subnetOf(first.address, first.prefix).base + 1)
   if (parseAddress(gateway) === undefined)
     throw invalidOption(`"${gateway}" is not a valid address`, `Use the form ${STARTER.gateway}.`)
-  const id = Number(given.firstId ?? freeId(others))
-  if (!Number.isInteger(id) || id < 100 || id > 999_999_997)
+  const id = Number(given.firstId ?? freeId(others, STARTER.firstId, machineCount(shape)))
+  if (!Number.isInteger(id) || id < 100 || id + machineCount(shape) - 1 > 999_999_999)
     throw invalidOption(`"${given.firstId}" is not a valid VM id`, 'Proxmox accepts 100 to 999999999.')
   return {
     name,
     connection: word(given.connection, STARTER.connection),
     node: word(given.node, STARTER.node),
-    ...(given.workerNodes && { workerNodes: given.workerNodes.map((node) => word(node, STARTER.node)) }),
+    shape,
+    ...(given.nodes && { nodes: given.nodes.map((node) => word(node, STARTER.node)) }),
     storage: word(given.storage, STARTER.storage),
     imageStorage: word(given.imageStorage, STARTER.imageStorage),
     bridge: word(given.bridge, STARTER.bridge),

@@ -1,4 +1,4 @@
-import { lstatSync, readFileSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Problem } from '../../core/base/problem.ts'
 import {
@@ -141,7 +141,7 @@ export class Keyring implements IdentitySource {
 
 /** True if other users can access the key file. Always false on Windows, which has no mode bits. */
 export function isExposed(path: string): boolean {
-  const found = lstatSync(path, { throwIfNoEntry: false })
+  const found = statSync(path, { throwIfNoEntry: false })
   return found !== undefined && process.platform !== 'win32' && (found.mode & 0o077) !== 0
 }
 

@@ -1,3 +1,5 @@
+import { SHAPE_OPTIONS, type ShapeOptions } from '../init/cluster-shape.ts'
+
 export const MODES = {
   up: 'On this machine, without a public address',
   workers: 'On Cloudflare Workers',
@@ -5,7 +7,7 @@ export const MODES = {
 } as const
 export type Mode = keyof typeof MODES
 
-export interface SetupOptions {
+export interface SetupOptions extends ShapeOptions {
   readonly mode?: string
   readonly publicUrl?: string
   readonly forge?: string
@@ -81,6 +83,7 @@ export const SETUP_OPTIONS = [
   ['--context <name>', 'Context of that kubeconfig (default: the current one)'],
   ['--root <namespace/name>', "Which of that cluster's GitOps roots to follow, if it has several"],
   ['--distribution <name>', 'Kubernetes distribution: `kubeadm` or `k3s` (default: kubeadm)'],
+  ...SHAPE_OPTIONS,
   ['--proxy <url>', 'SOCKS5 proxy through which the machines are reached, such as `socks5h://127.0.0.1:1055`'],
   ['--proxmox-url <url>', 'Address of any Proxmox node, such as `pve1.lan`'],
   ['--fingerprint <sha256>', 'Expected fingerprint of its certificate, unless a trusted CA has signed it'],
@@ -93,9 +96,9 @@ export const SETUP_OPTIONS = [
   ['--bridge <name>', 'Proxmox bridge (default: the first one that the token can use)'],
   ['--vlan <tag>', 'VLAN tag of the VMs (default: untagged)'],
   ['--ssh-key <file>', 'Public key that may log in to the VMs, or `none` (default: your own, from ~/.ssh)'],
-  ['--first-address <address>', 'First of three consecutive unused addresses, with prefix length'],
+  ['--first-address <address>', 'First of the consecutive unused addresses, with prefix length'],
   ['--gateway <address>', "Network gateway (default: the bridge's gateway, or the first address of the subnet)"],
-  ['--first-id <id>', 'First of three consecutive VM ids (default: the first free ones from 401)'],
+  ['--first-id <id>', 'First of the consecutive VM ids (default: the first free ones from 401)'],
   [
     '--engine <engine>',
     'GitOps engine: `flux`, `argocd` or `fleet` (default: flux, or the one that an imported cluster runs)',

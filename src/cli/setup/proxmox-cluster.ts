@@ -1,19 +1,17 @@
 import { type ProxmoxConnection, proxmoxSetup } from '../../../runner/index.ts'
-import { STARTER } from '../../../templates/starters/cluster.ts'
+import { addressCount, type ClusterShape, machineCount, STARTER, type VmSize } from '../../../templates/starters/cluster.ts'
 import { Problem } from '../../core/base/problem.ts'
+import { mebibytes } from '../../core/base/quantity.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/base/ipv4.ts'
 import { addressSpelling, interfaceSpelling } from '../../core/spec/normalize/names.ts'
 import type { Spelling } from '../../core/spec/normalize/spelling.ts'
+import { chooseShape } from './choose-shape.ts'
 import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
+import { shapeOf } from '../init/cluster-shape.ts'
 import { takenStarterAddress, takenVmIds } from '../init/free-ranges.ts'
 import { afterPlacing, type Candidate, chooseNode, type Demand, hasRoom } from '../init/placement.ts'
-
-/** The size of the starter cluster. */
-const MACHINES = 3
-const CONTROL_PLANE: Demand = { role: 'control-plane', cores: 2, memoryMiB: 4096, diskGiB: 40 }
-const WORKER: Demand = { role: 'worker', cores: 4, memoryMiB: 8192, diskGiB: 60 }
 
 /** Reads what Proxmox has, and returns the options of `slipway init` for a cluster that fits. */
 export async function proposeProxmoxCluster(
@@ -67,13 +65,16 @@ export async function proposeProxmoxCluster(
   const placements = await survey.placements({ storage, imageStorage: imageStorage ?? STARTER.imageStorage, bridge })
   // `--node` is an instruction. A choice in the dialog is a preference, which gives way if the VMs do not fit.
   const candidates = placements.nodes.filter(({ name }) => options.node === undefined || name === node)
-  const workerNodes = placeWorkers(candidates, node, dialog)
+  const answers = await chooseShape(options, dialog)
+  const shape = shapeOf(answers)
+  const [machines, addresses] = [machineCount(shape), addressCount(shape)]
+  const vmNodes = placeVms(shape, candidates, node, dialog)
   const network = bridges.find(({ iface }) => iface === bridge)
   // Only the user knows which addresses DHCP hands out, so there is no default.
   const subnet = network?.cidr === undefined ? '' : `, where ${node} has ${network.cidr}`
   if (options.firstAddress === undefined)
     dialog.info(
-      `The VMs need ${MACHINES} consecutive addresses on ${bridge}${subnet}. They must be unused and outside the DHCP range.`,
+      `The cluster needs ${addresses === 1 ? 'one address' : `${addresses} consecutive addresses`} on ${bridge}${subnet}, unused and outside the DHCP range.${addresses > machines ? ' The last one is for the Kubernetes API.' : ''}`,
     )
   const typedAddress = await dialog.text({
     message: 'Which is the first address?',
@@ -83,9 +84,9 @@ export async function proposeProxmoxCluster(
     validate(text) {
       const first = parseInterface(canonical(interfaceSpelling, text))
       if (first === undefined) return 'must be an address with a prefix length, such as 192.168.1.21/24'
-      const taken = takenStarterAddress(first.address, others, [...placements.addresses, network?.gateway ?? ''])
+      const taken = takenStarterAddress(first.address, addresses, others, [...placements.addresses, network?.gateway ?? ''])
       return (
-        taken && `must start ${MACHINES} unused addresses, but a cluster, a Proxmox node or the gateway has ${taken}`
+        taken && `must start an unused range, but a cluster, a Proxmox node or the gateway has ${taken}`
       )
     },
   })
@@ -103,15 +104,16 @@ export async function proposeProxmoxCluster(
       parseAddress(canonical(addressSpelling, text)) === undefined ? 'must be an IPv4 address' : undefined,
   })
   const firstId = await dialog.text({
-    message: `Which is the first of ${MACHINES} free VM ids?`,
+    message: `Which is the first VM id? The cluster needs ${machines} in a row.`,
     flag: '--first-id',
-    given: options.firstId ?? (await survey.firstFreeId(STARTER.firstId, MACHINES, takenVmIds(others)))?.toString(),
+    given: options.firstId ?? (await survey.firstFreeId(STARTER.firstId, machines, takenVmIds(others)))?.toString(),
     validate: (text) => (/^[1-9]\d{2,8}$/.test(text) ? undefined : 'must be a number from 100 to 999999999'),
   })
   return {
     connection: site.name,
     node,
-    workerNodes,
+    ...answers,
+    nodes: vmNodes,
     storage,
     ...(imageStorage && { imageStorage }),
     bridge,
@@ -127,24 +129,31 @@ function canonical(spelling: Spelling, text: string): string {
   return typeof value === 'string' ? value : text
 }
 
-/** The node of each worker: that of the control plane, or another one if it has no room left. */
-function placeWorkers(nodes: readonly Candidate[], preferred: string, dialog: Dialog): readonly string[] {
+/**
+ * The node of each VM, control planes first. Further control planes are spread across the nodes. A worker joins the
+ * first control plane, unless its node has no room left.
+ */
+function placeVms(shape: ClusterShape, nodes: readonly Candidate[], preferred: string, dialog: Dialog): readonly string[] {
+  const demands = (count: number, role: string, { cores, memory, disk }: VmSize): readonly Demand[] =>
+    Array.from({ length: count }, () => ({ role, cores, memoryMiB: mebibytes(memory) ?? 0, diskGiB: (mebibytes(disk) ?? 0) / 1024 }))
   let candidates = nodes
   const full = new Set<string>()
-  const place = (demand: Demand, node: string): string => {
+  const placed: string[] = []
+  for (const demand of [
+    ...demands(shape.controlPlanes, 'control-plane', shape.controlPlaneSize),
+    ...demands(shape.workers, 'worker', shape.workerSize),
+  ]) {
+    const controlPlanes = placed.slice(0, shape.controlPlanes)
+    const node = placed.length === 0 ? preferred : chooseNode(candidates, demand, { preferred, controlPlanes })
     if (candidates.some((one) => one.name === node && !hasRoom(one, demand))) full.add(node)
     candidates = afterPlacing(candidates, node, demand)
-    return node
+    placed.push(node)
   }
-  place(CONTROL_PLANE, preferred)
-  const workers = Array.from({ length: MACHINES - 1 }, () =>
-    place(WORKER, chooseNode(candidates, WORKER, { preferred, controlPlanes: [] })),
-  )
   if (full.size > 0)
     dialog.warn(
       `The VMs need more memory, storage or CPUs than ${[...full].join(' and ')} can give. Reduce \`memory\`, \`disk\` or \`cores\` in the spec.`,
     )
-  return workers
+  return placed
 }
 
 /** The node's own gateway if it is in the VMs' subnet, otherwise the subnet's first address. */

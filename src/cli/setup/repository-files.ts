@@ -7,9 +7,11 @@ import { clusterFile, POLICY_FILE, yamlNames } from '../../core/spec/layout.ts'
 import { Problem } from '../../core/base/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
+import { shapeFlags } from '../init/cluster-shape.ts'
 import { type InitOptions, initRepository } from '../init/init-repository.ts'
 import { InvalidHost } from '../init/invalid-option.ts'
 import { clustersIn, type ParsedCluster, readCluster, readClusters } from '../workspace/clusters.ts'
+import { chooseDistribution } from './choose-shape.ts'
 import { cancelled, type Dialog } from './dialog.ts'
 import { importIntoSetup } from './import/setup-dialog.ts'
 import { chooseMaintenanceWindow } from './maintenance-window.ts'
@@ -32,11 +34,14 @@ export async function writeRepositoryFiles(
   const others = present.length === 0 ? [] : await readClusters(workspace, present)
   const existing = others.find(({ cluster }) => cluster === name)
   const source = await chooseSource(context, existing)
+  const ignored = source === 'proxmox' ? [] : shapeFlags(call.options)
+  for (const flag of ignored) dialog.warn(`${flag} is ignored, because it applies only to a new cluster on Proxmox.`)
   if (source === 'cluster') return importIntoSetup(context, written, existing?.spec)
   if (source !== undefined) {
     const specs = others.flatMap(({ spec }) => spec ?? [])
+    const distribution = await chooseDistribution(call.options, dialog)
     const writeCluster = async (): Promise<readonly string[]> =>
-      runInit(context, name, await chooseMachines(context, source, connections, specs))
+      runInit(context, name, { ...(await chooseMachines(context, source, connections, specs)), distribution })
     written.push(...(await dialog.untilAccepted(writeCluster, machineSuspects)))
   }
   const spec = await readCluster(workspace, name)
@@ -168,14 +173,13 @@ async function runInit(
   machines: InitOptions,
 ): Promise<readonly string[]> {
   const { call, dialog, runner, workspace } = context
-  const { engine, distribution, recovery, vlan, sshKey } = call.options
+  const { engine, recovery, vlan, sshKey } = call.options
   const result = await initRepository(workspace, {
     ...call,
     args: [name],
     options: {
       ...machines,
       ...(engine && { engine }),
-      ...(distribution && { distribution }),
       ...(recovery && { recovery }),
       ...(vlan && { vlan }),
       ...(sshKey && { sshKey }),

@@ -1,4 +1,4 @@
-import { type HostAnswers, STARTER, type StarterAnswers } from '../../../templates/starters/cluster.ts'
+import { addressCount, type HostAnswers, machineCount, STARTER, STARTER_SHAPE, type StarterAnswers } from '../../../templates/starters/cluster.ts'
 import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/base/ipv4.ts'
 import { runnerYaml } from './runner-yaml.ts'
 
@@ -15,13 +15,14 @@ export interface StarterRunner {
 }
 
 export function starterRunner(answers: StarterAnswers): StarterRunner {
-  const { name, firstId, vlan, pool } = answers
+  const { name, firstId, vlan, pool, shape = STARTER_SHAPE } = answers
   const { address: first = 0, prefix = 32 } = parseInterface(answers.firstAddress) ?? {}
-  const vmids = `${firstId}-${firstId + 2 + SPARE_VMS}`
+  const vmids = `${firstId}-${firstId + machineCount(shape) - 1 + SPARE_VMS}`
   const broadcast = subnetOf(first, prefix).base + 2 ** (32 - prefix) - 1
-  const following = Array.from({ length: SPARE_VMS + 1 }, (_, step) => first + 3 + step)
+  const following = Array.from({ length: SPARE_VMS + 1 }, (_, step) => first + addressCount(shape) + step)
   const spare = following.filter((address) => address < broadcast && address !== parseAddress(answers.gateway))
-  const hosts = [first, first + 1, first + 2, ...spare.slice(0, SPARE_VMS)].map(formatAddress)
+  const own = Array.from({ length: machineCount(shape) }, (_, step) => first + step)
+  const hosts = [...own, ...spare.slice(0, SPARE_VMS)].map(formatAddress)
   return {
     runner: runnerYaml({
       state: STATE,
@@ -36,7 +37,7 @@ export function starterRunner(answers: StarterAnswers): StarterRunner {
       },
       allow: {
         vmids: [vmids],
-        nodes: [...new Set([answers.node, ...(answers.workerNodes ?? [])])],
+        nodes: [...new Set([answers.node, ...(answers.nodes ?? [])])],
         storages: [...new Set([answers.storage, answers.imageStorage])],
         bridges: [answers.bridge],
         vlans: vlan === undefined ? [] : [vlan],

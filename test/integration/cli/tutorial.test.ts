@@ -53,6 +53,7 @@ test('the tutorial leads from install to a plan comment in the 10 actions that i
   // 6
   await setup.answer('Do you work alone', '\u001B[A\r')
   await setup.answer('Where do the machines come from?')
+  await setup.answer('Which Kubernetes distribution?')
   await setup.answer('address of a Proxmox node', `${world.proxmox.url}\r`)
 
   // 7
@@ -64,6 +65,10 @@ test('the tutorial leads from install to a plan comment in the 10 actions that i
   await setup.answer('Does it match', 'y')
   await setup.answer('Paste the token', `${/Token: (.*)/.exec(output)![1]}\r`)
   await setup.answer('Which node')
+  await setup.answer('How many control planes?')
+  await setup.answer('How many workers?')
+  await setup.answer('How large is a control plane?')
+  await setup.answer('How large is a worker?')
   await setup.answer('Which is the first address?', '10.4.0.11/24\r')
   await setup.answer('What is their gateway?')
   await setup.answer('When may nodes restart')

@@ -156,6 +156,7 @@ test('setup asks again for each wrong answer, and for no other', async () => {
     ['GitLab token', `${token}\r`],
     ['work alone', '\r'],
     ['machines come from', '\r'],
+    ['distribution', '\u001B[B\r'],
     ['address of a Proxmox node', retype(url.replace('http:', 'https:'))],
     ['address of a Proxmox node', retype(`${world.proxmox.url}/#v1:0:18`)],
     ['Does it match', 'n'],
@@ -164,6 +165,10 @@ test('setup asks again for each wrong answer, and for no other', async () => {
     ['Paste the token', `${PROXMOX_TOKEN.replace(/.$/, '0')}\r`],
     ['Paste the token', `${PROXMOX_TOKEN}\r`],
     ['Which node', '\r'],
+    ['How many control planes', '\r'],
+    ['How many workers', retype('3')],
+    ['large is a control plane', '\r'],
+    ['large is a worker', retype('2 cores, 4 GB RAM, 30G')],
     ['first address', retype('10.4.0.254/24')],
     ['gateway', '\r'],
     ['first address', retype('10.4.0.11 / 255.255.255.0')],
@@ -179,6 +184,7 @@ test('setup asks again for each wrong answer, and for no other', async () => {
   expect(typed.screen()).toContain('does not use HTTPS')
   expect(readRunnerConfig(place.path('runner.yaml')).previews).toEqual({ hosts: true, dryRun: true })
   expect(place.read('clusters/home/cluster.yaml')).toMatch(/gateway: 10\.4\.0\.1\s.*address: 10\.4\.0\.11\/24\s/s)
+  expect(place.read('clusters/home/cluster.yaml')).toMatch(/k3s.*w-\{1\.\.3\}.*cores: 2\s+memory: 4GiB\s+disk: 30GiB/s)
   expect(out.split('Token:')).toHaveLength(place.read('.slipway/prepare-proxmox.sh').split('Token:').length)
   expect(typed.screen() + out).not.toContain(token)
   expect(existsSync(place.path('.slipway/setup-answers.json'))).toBe(false)
@@ -310,6 +316,7 @@ test('setup asks again for the address of GitHub Enterprise Server, and for host
     ['web address', retype(new URL(other.apiUrl).origin)],
     ['web address', retype(new URL(forge.apiUrl).origin)],
     ['machines come from', '\u001B[B\r'],
+    ['distribution', '\r'],
     ['Which hosts', retype('ada@10.4.0.20:ssh')],
     ['Which hosts', retype('ada@10.4.0.20')],
     ['Which hosts', '\u0003'],

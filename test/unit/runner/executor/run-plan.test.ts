@@ -279,7 +279,7 @@ describe('an unreachable machine', () => {
   })
 })
 
-test.each(['runner.app-unreachable', 'store.unavailable'])('a step outlasts a restart of the app: %s', async (code) => {
+test.each(['runner.app-unreachable', 'store.unavailable', 'source.unreachable'])('a step outlasts an outage: %s', async (code) => {
   let attempts = 0
   const { actions } = world({
     apply: async (name, w) => {

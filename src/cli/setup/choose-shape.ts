@@ -1,0 +1,35 @@
+import { STARTER_SHAPE } from '../../../templates/starters/cluster.ts'
+import { describeSize, SHAPE_RULES, type ShapeOptions, shapeOf } from '../init/cluster-shape.ts'
+import type { Dialog } from './dialog.ts'
+import type { SetupOptions } from './options.ts'
+
+export function chooseDistribution({ distribution }: SetupOptions, dialog: Dialog): Promise<string> {
+  return dialog.select({
+    message: 'Which Kubernetes distribution?',
+    flag: '--distribution',
+    given: distribution?.toLowerCase(),
+    choices: { kubeadm: 'kubeadm: upstream Kubernetes', k3s: 'K3s: a single binary that needs less memory' },
+    initial: 'kubeadm',
+  })
+}
+
+/** Asks for the number of VMs and their sizes. */
+export async function chooseShape(options: SetupOptions, dialog: Dialog): Promise<ShapeOptions> {
+  const ask = (key: keyof ShapeOptions, message: string, initial: string): Promise<string> =>
+    dialog.text({ ...SHAPE_RULES[key], message, given: options[key], initial })
+  const controlPlanes = await ask(
+    'controlPlanes',
+    'How many control planes? 1, or 3 to survive the loss of one',
+    String(STARTER_SHAPE.controlPlanes),
+  )
+  const workers = await ask(
+    'workers',
+    'How many workers? With 0, the control planes run your pods',
+    String(STARTER_SHAPE.workers),
+  )
+  const usual = shapeOf({ ...options, controlPlanes, workers })
+  const controlPlaneSize = await ask('controlPlaneSize', 'How large is a control plane?', describeSize(usual.controlPlaneSize))
+  if (usual.workers === 0) return { controlPlanes, workers, controlPlaneSize }
+  const workerSize = await ask('workerSize', 'How large is a worker?', describeSize(usual.workerSize))
+  return { controlPlanes, workers, controlPlaneSize, workerSize }
+}
