@@ -56,8 +56,8 @@ describe('config', () => {
     ['spec.machines.cp-1.cores', '8', 'cores: 2,', 'cores: 8,'],
     ['machines.w-{1..4}.memory', '16 GB', 'memory: 8GiB', 'memory: 16 GB'],
     ['gitops.interval', '5m', '{ engine: flux }', '{ engine: flux, interval: 5m }'],
-    ['kubernetes.kubelet.maxPods', '50', 'spring\n', 'spring\n    kubelet: { maxPods: 50 }\n'],
-    ['machines[2].labels.example.org/tier', 'a', 'NoSchedule\n', 'NoSchedule\n    labels: { example.org/tier: a }\n'],
+    ['kubernetes.kubelet.maxPods', '50', 'spring\n', 'spring\n    kubelet:\n      maxPods: 50\n'],
+    ['machines[2].labels.example.org/tier', 'a', 'NoSchedule\n', 'NoSchedule\n    labels:\n      example.org/tier: a\n'],
     ['machines.nuc.taints', '[]', '- slow=true:NoSchedule', '  []'],
   ])('set %s changes nothing else', async (key, value, before, after) => {
     for (const newline of ['\n', '\r\n']) {
@@ -72,12 +72,45 @@ describe('config', () => {
   test.each([
     ['machines.cp-1.address', '10.4.0.21/24', 'spec.address-taken'],
     ['kubernetes.verison', '1.35', 'version'],
-    ['machines.w-2.cores', '8', 'shares the entry "w-{1..4}"'],
+    ['machines.w-5.cores', '8', 'has no item "w-5"'],
+    ['machines.w-2.id', '411', '411'],
     ['machines.cp-1.cores', '2, memory: 9GiB', 'cores'],
   ])('set %s to %s fails and writes nothing', async (key, value, message) => {
     const { run, read } = repository()
     const { status, out, err } = await run('config', 'set', 'home', key, value)
     expect([status, out + err, read()]).toEqual([1, expect.stringContaining(message), SPEC])
+  })
+
+  test('set writes new maps as blocks, and unfolds a line that grows too long', async () => {
+    const { run, read } = repository(SPEC.replace('{ engine: flux }', '{ engine: flux } # small'))
+    for (const [key, value] of [
+      ['components.local-path.default', 'true'],
+      ['components.metallb', '{ addresses: [10.4.0.200-10.4.0.220] }'],
+      ['gitops.postBuild', `{ substitute: { VERSION: '1.30', DOMAIN: ${'a'.repeat(60)}.example } }`],
+    ] as const)
+      expect(await run('config', 'set', 'home', key, value)).toMatchObject({ status: 0 })
+    expect(read().slice(SPEC.indexOf('  gitops:'))).toBe(`  gitops: # small
+    engine: flux
+    postBuild:
+      substitute:
+        VERSION: '1.30'
+        DOMAIN: ${'a'.repeat(60)}.example
+  components:
+    local-path:
+      default: true
+    metallb: { addresses: [10.4.0.200-10.4.0.220] }
+`)
+  })
+
+  test.each(['w-1', 'w-2', 'w-3', 'w-4'])('set changes only %s of a range', async (name) => {
+    const block = SPEC.replace(/- \{ (name: 'w-.*) \}/, (_, fields: string) => `- ${fields.replaceAll(/, (?=\w+:)/g, '\n    ')}`)
+    for (const text of [SPEC, block]) {
+      const { run, read } = repository(text)
+      await run('config', 'set', 'home', `machines.${name}.cores`, '4')
+      expect(read()).toBe(text)
+      expect(await run('config', 'set', 'home', `machines.${name}.cores`, '8')).toMatchObject({ status: 0 })
+      expect(machinesOf(read())).toEqual(machinesOf(text).map((one) => (one.name === name ? { ...one, cores: 8 } : one)))
+    }
   })
 
   test('does not change the aliases of an anchored value', async () => {

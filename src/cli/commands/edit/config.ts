@@ -1,8 +1,10 @@
 import { stringify } from 'yaml'
 import { Problem } from '../../../core/base/problem.ts'
 import { valueAt } from '../../../core/base/records.ts'
-import { resolveKey } from '../../../core/parser/edit/key-path.ts'
-import { parseYaml, setValue, textAt } from '../../../core/parser/edit/splice.ts'
+import { setValueInBlocks } from '../../../core/parser/edit/block-style.ts'
+import { separateMachine } from '../../../core/parser/edit/machine-ranges.ts'
+import { keySegments, resolveKey } from '../../../core/parser/edit/key-path.ts'
+import { parseYaml, textAt } from '../../../core/parser/edit/splice.ts'
 import { isOverLimit } from '../../../core/spec/source-text.ts'
 import type { CommandSpec } from '../../command.ts'
 import { openWorkspace, readClusters } from '../../workspace/clusters.ts'
@@ -48,9 +50,18 @@ export const configGet: CommandSpec<unknown> = {
 export const configSet: CommandSpec<EditOptions> = {
   ...EDIT_COMMAND,
   arguments: '<cluster> <key> <value>',
-  details: `${KEYS} The value is YAML, such as \`8\`, \`true\`, \`[a, b]\` or \`{ size: 20Gi }\`. Comments and layout are kept, and the file is left unchanged if the result is invalid.`,
+  details: `${KEYS} The value is YAML, such as \`8\`, \`true\`, \`[a, b]\` or \`{ size: 20Gi }\`. Comments and layout are kept, but a line that grows too long becomes a block. Changing one machine of a range such as \`w-{1..3}\` gives it an entry of its own. The file is left unchanged if the result is invalid.`,
   run(call) {
     const [, key = '', value = ''] = call.args
-    return editCluster(call, ({ text }) => setValue(text, resolveKey(parseYaml(text)?.data, key), value))
+    return editCluster(call, ({ text }) => withSetting(text, key, value))
   },
+}
+
+function withSetting(text: string, key: string, value: string): string {
+  const isInRange = withOwnEntry(parseYaml(text)?.data, key) !== undefined
+  const [, , machine = ''] = keySegments(key)
+  const base = isInRange ? separateMachine(text, machine) : text
+  const edited = setValueInBlocks(base, resolveKey(parseYaml(base)?.data, key), value)
+  // A range is not split for a value that the machine has already.
+  return edited === base ? text : edited
 }

@@ -1,7 +1,7 @@
 import { valueAt } from '../../../core/base/records.ts'
 import { builtSpec } from '../../../core/spec/built-spec.ts'
 import { Problem } from '../../../core/base/problem.ts'
-import { MACHINES } from '../../../core/parser/edit/remove-machine.ts'
+import { MACHINES } from '../../../core/parser/edit/machine-ranges.ts'
 import { appendToList, parseYaml } from '../../../core/parser/edit/splice.ts'
 import type { Call } from '../../call.ts'
 import type { CommandSpec } from '../../command.ts'

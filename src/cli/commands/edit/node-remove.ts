@@ -1,4 +1,4 @@
-import { removeMachine } from '../../../core/parser/edit/remove-machine.ts'
+import { removeMachine } from '../../../core/parser/edit/machine-ranges.ts'
 import { builtSpec } from '../../../core/spec/built-spec.ts'
 import type { CommandSpec } from '../../command.ts'
 import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'

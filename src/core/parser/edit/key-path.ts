@@ -1,6 +1,5 @@
 import { Problem } from '../../base/problem.ts'
 import { valueAt } from '../../base/records.ts'
-import { expandName } from '../../spec/expansion.ts'
 import type { Path } from '../../spec/yaml-value.ts'
 
 /** A key in brackets, or up to the next dot outside a name range. */
@@ -37,17 +36,10 @@ function indexIn(list: readonly unknown[], segment: string, path: Path): number 
   const names = itemNames(list)
   const index = /^\d+$/.test(segment) ? Number(segment) : names.indexOf(segment)
   if (index >= 0 && index < list.length) return index
-  const range = names.find((name) => expandName(name)?.includes(segment))
   throw new Problem({
     code: 'cli.key',
-    what:
-      range === undefined
-        ? `${path.join('.')} has no item "${segment}"`
-        : `"${segment}" shares the entry "${range}" with other machines`,
-    remedy:
-      range === undefined
-        ? `Use one of: ${names.map((name, at) => name || String(at)).join(', ')}.`
-        : `Use '${range}' in the key for all of them, or give "${segment}" its own entry in an editor.`,
+    what: `${path.join('.')} has no item "${segment}"`,
+    remedy: `Use one of: ${names.map((name, at) => name || String(at)).join(', ')}.`,
     retry: 'never',
   })
 }

@@ -1,7 +1,7 @@
 import { valueAt } from '../../base/records.ts'
 import { expandName } from '../../spec/expansion.ts'
 import { itemNames, keySegments } from './key-path.ts'
-import { MACHINES, narrow } from './remove-machine.ts'
+import { MACHINES, narrow } from './machine-ranges.ts'
 
 /**
  * If a key selects one machine of a range such as `w-{1..3}`, returns the data with that machine as an entry of its

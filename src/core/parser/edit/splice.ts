@@ -77,7 +77,7 @@ export function appendToList(text: string, path: Path, item: Readonly<Record<str
  * Removes an item of the list at `path`, or repeats it. Comments on the item's own lines go with it.
  * @throws Problem `cli.edit`
  */
-export function repeatItem(text: string, path: Path, index: number, times: 0 | 2): string {
+export function repeatItem(text: string, path: Path, index: number, times: number): string {
   const { list, items, data } = listAt(text, path)
   const item = list.items[index]
   const expected = withValue(
@@ -90,8 +90,8 @@ export function repeatItem(text: string, path: Path, index: number, times: 0 | 2
   if (list.flow === true) {
     const [before, own, after] = [text.slice(0, start), text.slice(start, end), text.slice(end)]
     const edited =
-      times === 2
-        ? [`${before}${own}, ${own}${after}`]
+      times > 0
+        ? [`${before}${own}${`, ${own}`.repeat(times - 1)}${after}`]
         : [before + after.replace(/^\s*,\s*/, ''), before.replace(/,\s*$/, '') + after]
     return firstWithData(
       edited.toSorted((a, b) => a.length - b.length),
@@ -155,16 +155,16 @@ function appendItem(text: string, collection: Node & { readonly flow?: boolean }
   return `${before}${isEmpty || before.endsWith(',') ? '' : ','} ${written}${after}`
 }
 
-function indentOf(text: string, node: Node): string {
+export function indentOf(text: string, node: Node): string {
   const [start] = spanOf(text, node)
   return ' '.repeat(start - text.lastIndexOf('\n', start - 1) - 1)
 }
 
-function endOfLine(text: string, from: number): number {
+export function endOfLine(text: string, from: number): number {
   return from + (/^[^\r\n]*/.exec(text.slice(from))?.[0].length ?? 0)
 }
 
-function newlineOf(text: string): string {
+export function newlineOf(text: string): string {
   return text.includes('\r\n') ? '\r\n' : '\n'
 }
 

@@ -18,6 +18,19 @@ const PER_MACHINE: ReadonlySet<string> = new Set(
  * @throws Problem `cli.machine`, `cli.edit`
  */
 export function removeMachine(text: string, name: string): string {
+  return splitEntry(text, name, [])
+}
+
+/**
+ * Gives a machine of a range an entry of its own. No machine changes.
+ * @throws Problem `cli.machine`, `cli.edit`
+ */
+export function separateMachine(text: string, name: string): string {
+  return splitEntry(text, name, [name])
+}
+
+/** Replaces a machine's entry with up to three: the machines before it, those in `middle`, and those after it. */
+function splitEntry(text: string, name: string, middle: readonly string[]): string {
   const entries = valueAt(parseYaml(text)?.data, ...MACHINES)
   const written = itemNames(Array.isArray(entries) ? entries : [])
   const expanded = written.map((one) => expandName(one.toLowerCase()) ?? [])
@@ -31,8 +44,8 @@ export function removeMachine(text: string, name: string): string {
       retry: 'never',
     })
   const position = names.indexOf(name)
-  const parts = [names.slice(0, position), names.slice(position + 1)].filter((part) => part.length > 0)
-  let edited = parts.length === 1 ? text : repeatItem(text, MACHINES, index, parts.length === 0 ? 0 : 2)
+  const parts = [names.slice(0, position), middle, names.slice(position + 1)].filter((part) => part.length > 0)
+  let edited = parts.length === 1 ? text : repeatItem(text, MACHINES, index, parts.length)
   const entry = Object.entries(valueAt(entries, index) ?? {})
   for (const [offset, part] of parts.entries()) {
     const positions = part.map((one) => names.indexOf(one))
