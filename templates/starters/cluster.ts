@@ -83,8 +83,16 @@ export function starterCluster(answers: StarterAnswers = STARTER): string {
       ? `  endpoint: { address: ${addressAt(answers, machineCount(shape))}, managedBy: kube-vip } # the control planes share this address\n`
       : ''
   const machines = [
-    vmEntry(answers, { prefix: 'cp', role: 'control-plane', offset: 0, count: shape.controlPlanes }, shape.controlPlaneSize),
-    vmEntry(answers, { prefix: 'w', role: 'worker', offset: shape.controlPlanes, count: shape.workers }, shape.workerSize),
+    vmEntry(
+      answers,
+      { prefix: 'cp', role: 'control-plane', offset: 0, count: shape.controlPlanes },
+      shape.controlPlaneSize,
+    ),
+    vmEntry(
+      answers,
+      { prefix: 'w', role: 'worker', offset: shape.controlPlanes, count: shape.workers },
+      shape.workerSize,
+    ),
   ]
   return clusterYaml(
     { ...answers, distribution: answers.distribution ?? 'kubeadm' },

@@ -1,4 +1,4 @@
-import { POLICY_SCHEMA_FILE } from '../../src/core/spec/layout.ts'
+import { CLUSTER_SCHEMA_FILE, POLICY_SCHEMA_FILE } from '../../src/core/spec/layout.ts'
 
 /** A `slipway.policy.yaml` that spells out the defaults for the user to tighten. */
 export function starterPolicy(destroyApprovals = 2): string {
@@ -53,7 +53,7 @@ export function sopsRule(name: string, recovery: readonly string[], user?: Named
 ${all.map((one) => `          - ${one.recipient} # ${one.name}\n`).join('')}`
 }
 
-/** A `.gitignore` for files that must never be committed. */
+/** A `.gitignore` for secrets, local state and the schemas, which would bury the first pull request. */
 export function starterIgnore(): string {
   return `# Keys, kubeconfigs and decrypted copies of SOPS files
 *.agekey
@@ -66,5 +66,8 @@ kubeconfig
 .slipway/
 runner.yaml
 runner.yml
+# For completion in editors. In a new clone, run: slipway schema
+/${CLUSTER_SCHEMA_FILE}
+/${POLICY_SCHEMA_FILE}
 `
 }

@@ -7,6 +7,7 @@ import { storageClassWarnings } from '../../core/gitops/storage-class.ts'
 import { type ValuesChange, valuesChanges } from '../../core/gitops/values.ts'
 import { addedHosts } from '../../core/planner/hosts/new-hosts.ts'
 import type { NewHostsReport } from '../../core/report/previews/new-hosts.ts'
+import type { BundleConflict } from '../../core/report/bundle-causes.ts'
 import type { PendingPlan } from '../../core/report/plan.ts'
 import type { BundleDifference } from '../repository/bundle-difference.ts'
 import { affectedClusters, type ClusterTree } from '../repository/cluster-tree.ts'
@@ -50,6 +51,7 @@ export type AffectedCluster = { readonly cluster: string } & (
       readonly unapproved?: readonly string[]
       /** The base branch, if the plan includes its newer changes to the cluster file. */
       readonly mergedWith?: string
+      readonly bundleConflict?: BundleConflict | undefined
       readonly objections?: RunnerObjections
       readonly report?: SpecReport
       readonly claims?: readonly Claim[]
@@ -103,6 +105,18 @@ export function classifyChanges({ head, base, mergeBase }: Comparison): readonly
   })
 }
 
+/** The bundle files among `changes` that the base branch has changed in another way since the merge base. */
+export function contestedFiles(
+  { head, base, mergeBase }: Comparison,
+  cluster: string,
+  changes: readonly BundleChange[],
+): readonly string[] {
+  const blob = ({ trees }: CommitTrees, path: string): string | undefined => trees.get(cluster)?.files.get(path)
+  return changes
+    .map(({ path }) => path)
+    .filter((path) => blob(base, path) !== blob(mergeBase, path) && blob(base, path) !== blob(head, path))
+}
+
 /** The inputs of {@link planAffectedCluster}. */
 export interface LoadedCluster {
   readonly tree: ClusterTree
@@ -120,6 +134,7 @@ export interface LoadedCluster {
   readonly baseDifference?: BundleDifference | undefined
   readonly otherKeyType?: KeyTypeMismatch | undefined
   readonly mergedWith?: string | undefined
+  readonly bundleConflict?: BundleConflict | undefined
   readonly objections?: RunnerObjections | undefined
   readonly backup?: BackupState | undefined
 }
@@ -164,6 +179,7 @@ export function planAffectedCluster(loaded: LoadedCluster): {
       ...(loaded.objections && { objections: loaded.objections }),
       ...(rootChanges.length > 0 && { rootChanges, unapproved }),
       bundleChanges: loaded.baseDifference?.changes ?? [],
+      bundleConflict: loaded.bundleConflict,
       previousBundle: loaded.baseDifference?.previous,
       ...(loaded.specChanged === false ? { sameSpec: true } : spec && { values: valuesChanges(previous?.spec, spec) }),
       missing: headDifference?.changes ?? [],

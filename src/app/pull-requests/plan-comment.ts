@@ -25,6 +25,8 @@ export function planComment(input: {
   readonly rendered: ReadonlyMap<string, ObjectsPreview>
   /** Further warnings for a cluster's section. */
   readonly warnings: (cluster: string) => readonly string[]
+  /** See `ClusterPlanReport.notes`. */
+  readonly notes: (cluster: string) => readonly string[]
   readonly rules: LoadedPolicy
   /** The proposed policy, if the pull request changes it. Plans must satisfy both. */
   readonly proposedPolicy: LoadedPolicy | undefined
@@ -55,6 +57,8 @@ export function planComment(input: {
       problems: derived.problems,
       ...(plan && { plan }),
       pending: entry.pending,
+      notes: input.notes(cluster),
+      bundleConflict: entry.bundleConflict,
       newHosts: entry.newHosts,
       durations,
       ...(facts && { facts: { takenAt: facts.facts.takenAt, runner: facts.runner } }),

@@ -19,6 +19,7 @@ import {
   classifyChanges,
   type ClusterChange,
   type Comparison,
+  contestedFiles,
   type LoadedCluster,
   misnamedCluster,
   planAffectedCluster,
@@ -44,6 +45,8 @@ interface PlannedClusters extends ObjectReview {
   readonly commits?: ComparedCommits | undefined
   readonly clusters: readonly AffectedCluster[]
   readonly trees: ReadonlyMap<string, ClusterTree>
+  /** True if the base branch has no cluster file. */
+  readonly isFirstCluster?: boolean
   /** The clusters whose spec changes. */
   readonly changes: readonly string[]
   /** Bundle files to commit to the branch; `null` deletes. */
@@ -129,7 +132,8 @@ async function planClusters(
   const objects = await reviewObjects(app, info, comparison, toCommit, pull.fork)
   const mergeBase = comparison.mergeBase.commit
   const commits = base && mergeBase ? { head: pull.head, tip: base, mergeBase } : undefined
-  return { commits, clusters, trees: comparison.head.trees, changes, ...objects, toCommit }
+  const isFirstCluster = [...comparison.base.trees.values()].every(({ specBlob }) => specBlob === undefined)
+  return { commits, isFirstCluster, clusters, trees: comparison.head.trees, changes, ...objects, toCommit }
 }
 
 async function loadComparison(app: App, info: RepoInfo, head: string, base: string | undefined): Promise<Comparison> {
@@ -157,9 +161,10 @@ interface HeadContext {
 /** Nothing is read from the store for a fork, so its comment reveals nothing about the running cluster. */
 async function loadCluster(
   app: App,
-  { info, pull, comparison: { base, mergeBase }, collisions }: HeadContext,
+  { info, pull, comparison, collisions }: HeadContext,
   { cluster, tree, specChanged, baseChanged }: Extract<ClusterChange, { kind: 'present' }>,
 ): Promise<LoadedCluster> {
+  const { base, mergeBase } = comparison
   const facts = pull.fork ? undefined : (await app.store.get<FactsDocument>(keys.facts(info, cluster)))?.value
   const durations = pull.fork
     ? undefined
@@ -197,7 +202,9 @@ async function loadCluster(
     pull.fork || !plan || !planned
       ? undefined
       : await runnerObjections(app, info, { plan, spec: planned, facts: facts?.facts })
+  const paths = pull.fork ? [] : contestedFiles(comparison, cluster, baseDifference?.changes ?? [])
   return {
+    bundleConflict: paths.length === 0 ? undefined : { cluster, branch: pull.baseBranch, paths },
     objections,
     tree,
     derived,

@@ -10,7 +10,7 @@ import {
 import { stricter } from '../../core/policy/policy.ts'
 import { plainText } from '../../core/report/escape.ts'
 import { reportDataLoss, reportManifestsOnly } from '../../core/report/manifests.ts'
-import { reportPolicyChange } from '../../core/report/policy.ts'
+import { firstPolicyNote, reportPolicyChange } from '../../core/report/policy.ts'
 import { previewSection, reportRejections } from '../../core/report/previews/preview.ts'
 import { problemList } from '../../core/report/problem.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
@@ -250,6 +250,32 @@ interface ReviewedHead extends PlannedHead, CheckedPreviews {
   readonly rivals: readonly Competitor[]
 }
 
+/**
+ * Notes for a cluster's section, in place of alerts above the plans. The first recipients gain access to no existing
+ * secret, and a policy that comes with the first cluster loosens the rules of no other. Only the wording differs: the
+ * plans must still satisfy the default policy too.
+ */
+function firstSettings(
+  pull: PullRequest,
+  { clusters, secrets, isFirstCluster, policy: { policy, text }, proposedPolicy }: PlannedHead,
+):
+  | { readonly cluster: string; readonly policy: string | undefined; readonly recipients: string | undefined }
+  | undefined {
+  const shown = clusters.find((one) => one.kind === 'planned' && one.derived.plan !== undefined)
+  if (pull.fork || shown === undefined) return undefined
+  // Without an outline the cluster may be running already, and then its rules do change.
+  const isFirstPolicy =
+    text === undefined &&
+    isFirstCluster === true &&
+    clusters.every((one) => one.kind === 'planned' && one.report?.outline !== undefined)
+  return {
+    cluster: shown.cluster,
+    policy:
+      isFirstPolicy && policy && proposedPolicy?.policy ? firstPolicyNote(policy, proposedPolicy.policy) : undefined,
+    recipients: secrets.firstRecipients === true ? firstRecipientsNote(secrets) : undefined,
+  }
+}
+
 async function buildDocument(
   app: App,
   info: RepoInfo,
@@ -272,19 +298,15 @@ async function buildDocument(
       !clusters.some((one) => one.cluster === cluster),
   )
   const misread = manifests.flatMap(({ problems = [] }) => problems)
-  // The first recipients gain access to no existing secret, so they are a note in a plan and not an alert above it.
-  const mentionsKeys =
-    secrets.firstRecipients === true && !pull.fork
-      ? clusters.find((one) => one.kind === 'planned' && one.derived.plan !== undefined)?.cluster
-      : undefined
+  const firsts = firstSettings(pull, planned)
   const first = [
     review === undefined ? '' : reportDataLoss(manifests, plainText(describeDecision(review.decision), Infinity)),
     ...(unplanned === undefined ? [] : [`### Nothing was planned\n\n${problemList([unplanned])}\n`]),
     misread.length === 0 ? '' : `### Merging would stop the GitOps engine\n\n${problemList(misread)}\n`,
-    reportSecrets(mentionsKeys === undefined ? secrets : { ...secrets, added: [] }),
+    reportSecrets(firsts?.recipients === undefined ? secrets : { ...secrets, added: [] }),
     ...[...rendered].map(([cluster, result]) => reportRejections(cluster, result)),
     uncommitted === undefined ? '' : `### The bundle was not committed\n\n${problemList([uncommitted])}\n`,
-    ...(policy.policy && proposed?.policy
+    ...(policy.policy && proposed?.policy && firsts?.policy === undefined
       ? [reportPolicyChange(policy.policy, proposed.policy, pullRequestPrefix(pull.repo.forge))]
       : []),
     ...elsewhere.flatMap((one) => {
@@ -300,10 +322,9 @@ async function buildDocument(
           manifests,
           rendered,
           preamble: first.join('\n'),
-          warnings: (cluster) => [
-            ...competitorWarnings(info, cluster, planned.rivals),
-            ...(cluster === mentionsKeys ? [firstRecipientsNote(secrets)] : []),
-          ],
+          warnings: (cluster) => competitorWarnings(info, cluster, planned.rivals),
+          notes: (cluster) =>
+            cluster === firsts?.cluster ? [firsts.policy, firsts.recipients].flatMap((note) => note || []) : [],
           rules: policy,
           proposedPolicy: proposed,
           bundleCommit,

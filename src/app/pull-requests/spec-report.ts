@@ -2,6 +2,7 @@ import { NAMESPACES } from '../../../templates/components/namespaces.ts'
 import type { ClusterPlanReport } from '../../core/report/plan.ts'
 import { componentChanges, specChanges } from '../../core/report/spec-changes.ts'
 import { yamlDocument } from '../../core/gitops/manifest.ts'
+import { kindOf, stepDefinition } from '../../core/model/step.ts'
 import { type ValuesChange, valuesChanges } from '../../core/gitops/values.ts'
 import { findExposures } from '../../secrets/check/embedded.ts'
 import { redact } from '../../secrets/redact.ts'
@@ -9,11 +10,11 @@ import type { Derived } from '../repository/derive-cluster.ts'
 import { isDetached } from '../state/detached.ts'
 
 /** What a comment says about a cluster besides its plan. */
-export type SpecReport = Pick<ClusterPlanReport, 'components' | 'existing' | 'plaintextValues'>
+export type SpecReport = Pick<ClusterPlanReport, 'components' | 'existing' | 'outline' | 'plaintextValues'>
 
 /** @param previous - The cluster at the merge base, if the pull request changes an existing spec. */
 export function specReport(
-  { spec, components, facts }: Derived,
+  { spec, components, facts, plan }: Derived,
   previous: Derived | undefined,
   sameSpec: boolean,
 ): SpecReport {
@@ -26,7 +27,9 @@ export function specReport(
   if (isDetached(facts)) return warnings
   // The namespaces follow from the other components, and the spec has no component of that name.
   const changes = before && components && componentChanges(before, components).filter(({ name }) => name !== NAMESPACES)
+  const builds = plan?.steps.some((step) => stepDefinition(kindOf(step))?.role === 'init') === true
   return {
+    ...(isNew && builds && spec.imported === undefined && { outline: spec }),
     ...(changes && { components: changes }),
     ...(!isNew && { existing: specChanges(previous?.spec, spec) }),
     ...warnings,

@@ -9,7 +9,7 @@ import type { CommandSpec } from '../command.ts'
 
 export const schema: CommandSpec<unknown> = {
   details:
-    'Writes `schema/cluster.schema.json` and `schema/policy.schema.json`, which `slipway init` also creates. Run it after upgrading Slipway. Editors that use yaml-language-server find a schema through the first line of a file: `# yaml-language-server: $schema=../../schema/cluster.schema.json`. Slipway itself never reads these files.',
+    'Writes `schema/cluster.schema.json` and `schema/policy.schema.json`, which `slipway init` also creates and tells Git to ignore. Run it in a new clone, and after upgrading Slipway. Editors that use yaml-language-server find a schema through the first line of a file: `# yaml-language-server: $schema=../../schema/cluster.schema.json`. Slipway itself never reads these files.',
   output: '{ files: { path: string, changed: boolean }[] }',
   exits: { 0: 'the schemas are up to date', 1: 'error; nothing was written' },
   async run({ globals, terminal, print, json }) {

@@ -42,7 +42,12 @@ export type FindUser = (recovery: readonly string[]) => Promise<NamedRecipient |
  * recipients.
  * @param findUser - Called only if a rule is written, because it may create an identity.
  */
-export async function sopsFor(name: string, recipients: readonly string[], before: string | undefined, findUser?: FindUser): Promise<string | undefined> {
+export async function sopsFor(
+  name: string,
+  recipients: readonly string[],
+  before: string | undefined,
+  findUser?: FindUser,
+): Promise<string | undefined> {
   const hasRule = (text: string): boolean => {
     try {
       return findRule(parseConfigFile('.sops.yaml', text), `clusters/${name}/apps/secret.sops.yaml`) !== undefined

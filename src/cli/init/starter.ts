@@ -73,9 +73,10 @@ export function starterOf(
   if (distribution !== 'kubeadm' && distribution !== 'k3s')
     throw invalidOption(`"${given.distribution}" is not a supported distribution`, 'Use kubeadm or k3s.')
   if (given.host !== undefined) {
-    const vmOption = Object.entries({ '--pool': given.pool, '--vlan': given.vlan, '--ssh-key': given.sshKey }).find(
-      ([, value]) => value !== undefined,
-    )?.[0] ?? shapeFlags(given)[0]
+    const vmOption =
+      Object.entries({ '--pool': given.pool, '--vlan': given.vlan, '--ssh-key': given.sshKey }).find(
+        ([, value]) => value !== undefined,
+      )?.[0] ?? shapeFlags(given)[0]
     if (vmOption !== undefined)
       throw invalidOption(`${vmOption} applies only to Proxmox VMs`, `Remove ${vmOption} or --host.`)
     const hosts = given.host.map((text) => hostOf(text, given.port, files.knownHosts))

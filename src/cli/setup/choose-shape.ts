@@ -28,7 +28,11 @@ export async function chooseShape(options: SetupOptions, dialog: Dialog): Promis
     String(STARTER_SHAPE.workers),
   )
   const usual = shapeOf({ ...options, controlPlanes, workers })
-  const controlPlaneSize = await ask('controlPlaneSize', 'How large is a control plane?', describeSize(usual.controlPlaneSize))
+  const controlPlaneSize = await ask(
+    'controlPlaneSize',
+    'How large is a control plane?',
+    describeSize(usual.controlPlaneSize),
+  )
   if (usual.workers === 0) return { controlPlanes, workers, controlPlaneSize }
   const workerSize = await ask('workerSize', 'How large is a worker?', describeSize(usual.workerSize))
   return { controlPlanes, workers, controlPlaneSize, workerSize }

@@ -1,5 +1,11 @@
 import { type ProxmoxConnection, proxmoxSetup } from '../../../runner/index.ts'
-import { addressCount, type ClusterShape, machineCount, STARTER, type VmSize } from '../../../templates/starters/cluster.ts'
+import {
+  addressCount,
+  type ClusterShape,
+  machineCount,
+  STARTER,
+  type VmSize,
+} from '../../../templates/starters/cluster.ts'
 import { Problem } from '../../core/base/problem.ts'
 import { mebibytes } from '../../core/base/quantity.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
@@ -84,10 +90,11 @@ export async function proposeProxmoxCluster(
     validate(text) {
       const first = parseInterface(canonical(interfaceSpelling, text))
       if (first === undefined) return 'must be an address with a prefix length, such as 192.168.1.21/24'
-      const taken = takenStarterAddress(first.address, addresses, others, [...placements.addresses, network?.gateway ?? ''])
-      return (
-        taken && `must start an unused range, but a cluster, a Proxmox node or the gateway has ${taken}`
-      )
+      const taken = takenStarterAddress(first.address, addresses, others, [
+        ...placements.addresses,
+        network?.gateway ?? '',
+      ])
+      return taken && `must start an unused range, but a cluster, a Proxmox node or the gateway has ${taken}`
     },
   })
   const firstAddress = canonical(interfaceSpelling, typedAddress)
@@ -133,9 +140,19 @@ function canonical(spelling: Spelling, text: string): string {
  * The node of each VM, control planes first. Further control planes are spread across the nodes. A worker joins the
  * first control plane, unless its node has no room left.
  */
-function placeVms(shape: ClusterShape, nodes: readonly Candidate[], preferred: string, dialog: Dialog): readonly string[] {
+function placeVms(
+  shape: ClusterShape,
+  nodes: readonly Candidate[],
+  preferred: string,
+  dialog: Dialog,
+): readonly string[] {
   const demands = (count: number, role: string, { cores, memory, disk }: VmSize): readonly Demand[] =>
-    Array.from({ length: count }, () => ({ role, cores, memoryMiB: mebibytes(memory) ?? 0, diskGiB: (mebibytes(disk) ?? 0) / 1024 }))
+    Array.from({ length: count }, () => ({
+      role,
+      cores,
+      memoryMiB: mebibytes(memory) ?? 0,
+      diskGiB: (mebibytes(disk) ?? 0) / 1024,
+    }))
   let candidates = nodes
   const full = new Set<string>()
   const placed: string[] = []

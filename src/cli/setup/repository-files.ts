@@ -167,24 +167,24 @@ async function chooseMachines(
 }
 
 /** Writes what `slipway init` writes, and returns the new paths. */
-async function runInit(
-  context: SetupContext,
-  name: string,
-  machines: InitOptions,
-): Promise<readonly string[]> {
+async function runInit(context: SetupContext, name: string, machines: InitOptions): Promise<readonly string[]> {
   const { call, dialog, runner, workspace } = context
   const { engine, recovery, vlan, sshKey } = call.options
-  const result = await initRepository(workspace, {
-    ...call,
-    args: [name],
-    options: {
-      ...machines,
-      ...(engine && { engine }),
-      ...(recovery && { recovery }),
-      ...(vlan && { vlan }),
-      ...(sshKey && { sshKey }),
+  const result = await initRepository(
+    workspace,
+    {
+      ...call,
+      args: [name],
+      options: {
+        ...machines,
+        ...(engine && { engine }),
+        ...(recovery && { recovery }),
+        ...(vlan && { vlan }),
+        ...(sshKey && { sshKey }),
+      },
     },
-  }, (recipients) => userRecipient(context, recipients))
+    (recipients) => userRecipient(context, recipients),
+  )
   if ('problems' in result)
     throw new Problem({
       code: 'cli.spec',

@@ -55,5 +55,7 @@ export async function warnAboutRecoveryKey({ call, dialog, root }: SetupContext)
   const config = readFromDisk(root, '.sops.yaml') ?? ''
   const own = await recipientsOf(new Keyring(call.terminal).identities)
   if (!own.some((one) => !recovery.includes(one) && config.includes(one)))
-    dialog.warn(`No key of your own is in .sops.yaml. To read Secrets without the recovery key, first run: ${call.invocation} secrets init`)
+    dialog.warn(
+      `No key of your own is in .sops.yaml. To read Secrets without the recovery key, first run: ${call.invocation} secrets init`,
+    )
 }

@@ -1,4 +1,11 @@
-import { addressCount, type HostAnswers, machineCount, STARTER, STARTER_SHAPE, type StarterAnswers } from '../../../templates/starters/cluster.ts'
+import {
+  addressCount,
+  type HostAnswers,
+  machineCount,
+  STARTER,
+  STARTER_SHAPE,
+  type StarterAnswers,
+} from '../../../templates/starters/cluster.ts'
 import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/base/ipv4.ts'
 import { runnerYaml } from './runner-yaml.ts'
 

@@ -27,3 +27,24 @@ export function describeUnchangedSpec(changes: readonly BundleChange[]): string 
     ? '**The bundle loses files although `cluster.yaml` is unchanged here, and the engine may prune their objects.** Upgrading Slipway never causes that, so check the earlier commits to this cluster.'
     : '`cluster.yaml` is unchanged here. The bundle changes because a newer Slipway renders it differently, unless an earlier commit was merged without its bundle.'
 }
+
+/** Generated files that both a pull request and its base branch change. */
+export interface BundleConflict {
+  readonly cluster: string
+  readonly branch: string
+  readonly paths: readonly string[]
+}
+
+export function conflictSection({ cluster, branch, paths }: BundleConflict): string {
+  const quoted = (word: string): string =>
+    /^\w[\w./-]*$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`
+  const files = `${inlineCode(paths[0] ?? '')}${paths.length > 1 ? ` and ${paths.length - 1} more` : ''}`
+  const commands = [
+    'git pull --rebase',
+    `git pull --no-rebase origin ${quoted(branch)}`,
+    '# If cluster.yaml has a conflict, resolve it now.',
+    `slipway render ${quoted(cluster)}`,
+    `git add ${quoted(`clusters/${cluster}`)} && git commit -m 'Merge and render the bundle' && git push`,
+  ]
+  return `${inlineCode(branch)} has also changed generated files: ${files}. If they conflict, render them again instead of editing them:\n\n${fenced(commands.join('\n'), 'sh')}`
+}

@@ -19,14 +19,16 @@ import { previewSection } from './previews/preview.ts'
 import { problemList } from './problem.ts'
 import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
 import type { ValuesChange } from '../gitops/values.ts'
-import { describeUnchangedSpec, valuesSection } from './bundle-causes.ts'
+import { type BundleConflict, conflictSection, describeUnchangedSpec, valuesSection } from './bundle-causes.ts'
 import { bundleFile } from './previews/bundle-diff.ts'
 import { denialSection, type RunnerDenials } from './denials.ts'
 import {
+  type ClusterOutline,
   type ComponentChange,
   componentPhrases,
   componentSection,
   maintenanceSection,
+  outlineSection,
   type SpecChanges,
   specPhrases,
   specSection,
@@ -72,6 +74,11 @@ export interface ClusterPlanReport {
   readonly components?: readonly ComponentChange[]
   /** Set if the default branch has this cluster already: how its file changes. */
   readonly existing?: SpecChanges
+  /** Set if the plan builds a cluster that the default branch does not have. */
+  readonly outline?: ClusterOutline
+  /** Sentences in Markdown about the repository's first policy and recipients. */
+  readonly notes?: readonly string[]
+  readonly bundleConflict?: BundleConflict | undefined
   /** What changes among the user's own objects. Data loss is reported above all plans. */
   readonly manifests?: ManifestReview
   /** What a runner has rendered and dry-run. Data loss and rejections are reported above all plans. */
@@ -166,6 +173,7 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     return [
       title,
       problemList(problems),
+      ...(input.bundleConflict ? [conflictSection(input.bundleConflict)] : []),
       ...objects,
       '**Next:** push a fix. Slipway plans again on every push.',
       footer(report, input, undefined),
@@ -200,6 +208,7 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     input.newHosts ? inspectionSection(input.newHosts) : '',
     ...(input.denied ?? []).map(denialSection),
     input.pending ? pendingParagraph(cluster, input.pending, report.prefix ?? '#') : openingParagraph(plan, input),
+    input.outline ? outlineSection(input.outline) : '',
     ...(plan.steps.length === 0 ? [] : [table(plan, depth)]),
     ...(depth === 'everything' || depth === 'without contents' ? [steps(plan)] : []),
     ...fileChanges,
@@ -207,11 +216,16 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     ...(depth === 'everything'
       ? []
       : [`*Omitted to fit the comment size limit: ${OMITTED[depth]}. Run \`slipway plan\` for the full plan.*`]),
+    (input.notes ?? []).join(' '),
     ...warningLines([
       ...(plan.notes ?? []),
       ...(input.newHosts ? uninspectedWarnings(input.newHosts) : []),
       ...(input.warnings ?? []),
     ]),
+    input.bundleConflict ? conflictSection(input.bundleConflict) : '',
+    bundle?.commit === undefined
+      ? ''
+      : `Slipway committed the bundle to this branch in ${inlineCode(bundle.commit.slice(0, 7))}. Run \`git pull --rebase\` before you push again.`,
     `**Next:** ${nextLine(input, noun)}`,
     footer(report, input, input.pending ? undefined : plan.digest),
   ]
@@ -387,9 +401,7 @@ function bundleSection(bundle: NonNullable<ClusterPlanReport['bundle']>, withCon
     const content = change === 'removed' ? undefined : bundle.files.get(path)
     return content === undefined ? heading : `${heading}\n\n${bundleFile(path, bundle.previous?.get(path), content)}`
   })
-  const commit =
-    bundle.commit === undefined ? '' : `Committed to this branch in ${inlineCode(bundle.commit.slice(0, 7))}.\n\n`
-  return folded(`${name} bundle: ${counts.join(', ')}`, commit + list.join(withContents ? '\n\n' : '\n'))
+  return folded(`${name} bundle: ${counts.join(', ')}`, list.join(withContents ? '\n\n' : '\n'))
 }
 
 const JOINS = /^join-(?:node|k3s)\//

@@ -68,13 +68,12 @@ export function reportSecrets(review: SecretsReview): string {
   return parts.length === 0 ? '' : `${parts.join('\n\n')}\n`
 }
 
-/** Without final punctuation. */
 export function firstRecipientsNote({ added }: SecretsReview): string {
   const more = added.length > MAX_NAMED ? ` and ${added.length - MAX_NAMED} more` : ''
   return `The new \`.sops.yaml\` encrypts secrets to ${added
     .slice(0, MAX_NAMED)
-    .map((name) => `\`${name.replaceAll('`', "'")}\``)
-    .join(', ')}${more}`
+    .map((name) => inlineCode(name))
+    .join(', ')}${more}.`
 }
 
 function leakInstructions(

@@ -2,7 +2,7 @@ import { canonical } from '../base/canonical.ts'
 import { count } from '../base/count.ts'
 import type { Component } from '../model/component.ts'
 import { describeWindow } from '../policy/maintenance-window.ts'
-import type { ClusterSpec } from '../spec/cluster-spec.ts'
+import type { BuiltSpec, ClusterSpec } from '../spec/cluster-spec.ts'
 import { inlineCode, plainText } from './escape.ts'
 import { versionChange } from './plan-summary.ts'
 
@@ -155,4 +155,21 @@ export function specSection({ destroys, machines: { removes, adds, changes } }: 
     ...line('**Adds machines:**', adds),
     ...line('**Changes machines:**', changes),
   ].join('\n\n')
+}
+
+/** The settings of a new cluster that are hard to change once it is built. */
+export type ClusterOutline = Pick<BuiltSpec, 'kubernetes' | 'machines' | 'endpoint' | 'network'>
+
+/** The most machines whose addresses are listed. */
+const MAX_ADDRESSES = 12
+
+export function outlineSection({ kubernetes, machines, endpoint, network }: ClusterOutline): string {
+  const named = machines
+    .slice(0, MAX_ADDRESSES)
+    .map(({ name, address }) => `${inlineCode(name)} ${inlineCode(address)}`)
+  const more = machines.length > named.length ? ` and ${machines.length - named.length} more` : ''
+  return [
+    `- **Kubernetes** ${inlineCode(kubernetes.version)} with ${kubernetes.distribution}, API at ${inlineCode(`${endpoint.host}:${endpoint.port}`)}`,
+    `- **Addresses:** ${named.join(', ')}${more}; pods ${inlineCode(network.pods)}, services ${inlineCode(network.services)}`,
+  ].join('\n')
 }

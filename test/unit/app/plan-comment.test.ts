@@ -90,7 +90,24 @@ test('the first .sops.yaml is a note below the plan, not an alert above it', asy
   h.forge.push('first', { [SPEC]: homeSpec(), '.sops.yaml': `creation_rules: [{ age: ${recipient} }]\n` })
   const number = h.forge.open('first')
   await h.hint({ kind: 'pull-changed', number })
-  expect(commentOf(h, number)).toMatch(/^### `home`: a new cluster.*encrypts secrets to `age1/s)
+  expect(commentOf(h, number)).toMatch(/^### `home`: a new cluster.*\nThe new `.sops.yaml` encrypts secrets to `age1/s)
+})
+
+test('only the comment for a new cluster names its version and addresses', async () => {
+  const { h, comment } = await running()
+  expect(visible(commentOf(h, 1))).toMatch(/Kubernetes\*\* `1\.36\.3`.*`cp-1` `10\.4\.0\.11`, `w-1` `10\.4\.0\.21`/s)
+  expect(await comment(homeSpec(['w-1', 'w-2']))).not.toContain('Addresses:')
+})
+
+test('a comment says how to push after the bundle commit, and how to resolve a conflict in the bundle', async () => {
+  const { h, propose } = await running()
+  const first = await propose(chart('{}'))
+  const second = await propose(homeSpec().replace(/^ {2}machines:/m, '  components: { local-path: {} }\n$&'))
+  expect(visible(commentOf(h, second))).toContain('Run `git pull --rebase` before you push again')
+  expect(commentOf(h, second)).not.toContain('slipway render')
+  const commit = h.forge.merge(first)
+  await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
+  expect(visible(commentOf(h, second))).toMatch(/`main` has also changed generated files.*slipway render home/s)
 })
 
 test('two open pull requests that take the same address are both told, until one gives way', async () => {

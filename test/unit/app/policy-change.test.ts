@@ -67,3 +67,31 @@ test('a pull request that only predates the policy does not change it', async ()
   const number = await openAndPlan(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'more' })
   expect(h.forge.comments.get(`${number}/plan`)).not.toContain('policy')
 })
+
+test("a repository's first policy is a note if it comes with the first cluster, and a change otherwise", async () => {
+  const h = await harness()
+  h.forge.push('first', { [POLICY]: LOOSE })
+  const first = h.forge.comments.get(`${await openAndPlan(h, { branch: 'first' })}/plan`)
+  expect(first).toMatch(
+    /^### `home`: a new cluster.*The new policy has the defaults, except for `destroy.approvals: 1`/s,
+  )
+  expect(first).not.toContain('changes the policy')
+
+  await merged(h)
+  h.forge.push('second', {
+    [POLICY]: LOOSE,
+    'clusters/lab/cluster.yaml': homeSpec(['v-1'], 'lab').replaceAll('10.4.0.', '10.5.0.').replaceAll('id: 4', 'id: 5'),
+  })
+  const number = h.forge.open('second')
+  await h.hint({ kind: 'pull-changed', number })
+  expect(h.forge.comments.get(`${number}/plan`)).toMatch(
+    /^### This pull request changes the policy.*`lab`: a new cluster/s,
+  )
+})
+
+test('a policy that replaces another is a change, also with the first cluster', async () => {
+  const h = await harness()
+  h.forge.push('main', { [POLICY]: policy('  apply: { people: [ada] }') })
+  h.forge.push('first', { [POLICY]: LOOSE })
+  expect(h.forge.comments.get(`${await openAndPlan(h, { branch: 'first' })}/plan`)).toContain('changes the policy')
+})

@@ -57,7 +57,12 @@ describe('config', () => {
     ['machines.w-{1..4}.memory', '16 GB', 'memory: 8GiB', 'memory: 16 GB'],
     ['gitops.interval', '5m', '{ engine: flux }', '{ engine: flux, interval: 5m }'],
     ['kubernetes.kubelet.maxPods', '50', 'spring\n', 'spring\n    kubelet:\n      maxPods: 50\n'],
-    ['machines[2].labels.example.org/tier', 'a', 'NoSchedule\n', 'NoSchedule\n    labels:\n      example.org/tier: a\n'],
+    [
+      'machines[2].labels.example.org/tier',
+      'a',
+      'NoSchedule\n',
+      'NoSchedule\n    labels:\n      example.org/tier: a\n',
+    ],
     ['machines.nuc.taints', '[]', '- slow=true:NoSchedule', '  []'],
   ])('set %s changes nothing else', async (key, value, before, after) => {
     for (const newline of ['\n', '\r\n']) {
@@ -103,13 +108,18 @@ describe('config', () => {
   })
 
   test.each(['w-1', 'w-2', 'w-3', 'w-4'])('set changes only %s of a range', async (name) => {
-    const block = SPEC.replace(/- \{ (name: 'w-.*) \}/, (_, fields: string) => `- ${fields.replaceAll(/, (?=\w+:)/g, '\n    ')}`)
+    const block = SPEC.replace(
+      /- \{ (name: 'w-.*) \}/,
+      (_, fields: string) => `- ${fields.replaceAll(/, (?=\w+:)/g, '\n    ')}`,
+    )
     for (const text of [SPEC, block]) {
       const { run, read } = repository(text)
       await run('config', 'set', 'home', `machines.${name}.cores`, '4')
       expect(read()).toBe(text)
       expect(await run('config', 'set', 'home', `machines.${name}.cores`, '8')).toMatchObject({ status: 0 })
-      expect(machinesOf(read())).toEqual(machinesOf(text).map((one) => (one.name === name ? { ...one, cores: 8 } : one)))
+      expect(machinesOf(read())).toEqual(
+        machinesOf(text).map((one) => (one.name === name ? { ...one, cores: 8 } : one)),
+      )
     }
   })
 

@@ -38,6 +38,20 @@ test("writes K3s on Proxmox with a pool, a VLAN and the user's key", async () =>
   expect(steps.has('init-k3s/cp-1')).toBe(true)
 })
 
+test.each(['kubeadm', 'k3s'])('writes a single machine, or three control planes, with %s', async (distribution) => {
+  const vms = async (...options: string[]) =>
+    [...(await initSteps(['--distribution', distribution, ...options]))]
+      .filter(([id]) => id.startsWith('create-vm/'))
+      .map(([, step]) => step)
+  expect(await vms('--workers', '0')).toMatchObject([{ vmid: 401, cores: 4, memoryMiB: 8192 }])
+  expect(
+    await vms('--control-planes', '3', '--workers', '3', '--control-plane-size', '3 cores, 2.5 GB RAM, 25G'),
+  ).toMatchObject([
+    ...[401, 402, 403].map((vmid) => ({ vmid, cores: 3, memoryMiB: 2560 })),
+    ...[404, 405, 406].map((vmid) => ({ vmid, cores: 4, address: `10.4.0.${vmid - 390}/24` })),
+  ])
+})
+
 test('leaves room for more VMs in the example runner.yaml, without the gateway and the end of the subnet', async () => {
   using repository = temporaryRepository()
   await slipway(repository.folder, ['init', '--first-address', '10.4.0.249/24', '--gateway', '10.4.0.253'])
@@ -79,6 +93,12 @@ test.each([
   ['--host ada@fd00::1', 'IPv6'],
   ['--first-address dhcp', 'DHCP'],
   ['--ssh-key missing', '--ssh-key'],
+  ['--control-planes 2', '1 or 3'],
+  ['--workers 51', 'from 0 to 50'],
+  ['--worker-size 4,8,60', 'such as 4,8GiB,60GiB'],
+  ['--control-plane-size 1,4GiB,40GiB', 'at least 2,2GiB,20GiB'],
+  ['--workers 0 --worker-size 4,8GiB,60GiB', 'no workers'],
+  ['--workers 1 --host 10.4.0.1', 'only to Proxmox VMs'],
   ['--distribution talos', '"talos"'],
 ])('rejects %s and writes nothing', async (options, cause) => {
   using repository = temporaryRepository(ORIGIN)

@@ -72,6 +72,29 @@ test('writes the schemas that the files reference, and overwrites only its own',
   expect(named('slipway.policy.yaml')).toBe('{}')
 })
 
+test('render repairs generated files that have merge conflicts', async () => {
+  using repository = await started()
+  const { folder, git } = repository
+  const commit = async (branch: string, key: string): Promise<void> => {
+    git('checkout', '-qB', branch, ...(branch === 'main' ? [] : ['main']))
+    await slipway(folder, ['config', 'set', 'home', key, '{}'])
+    await slipway(folder, ['render'])
+    git('add', '.')
+    git('commit', '-m', key)
+  }
+  await commit('main', 'components')
+  await commit('one', 'components.local-path')
+  await commit('two', 'components.cert-manager')
+  expect(() => git('merge', 'one')).toThrow('Command failed')
+  expect(git('diff', '--name-only', '--diff-filter=U')).toContain('gitops/')
+  change(folder, CLUSTER, /^[<=>]{7}.*\n/gm, '')
+  expect(await slipway(folder, ['render', 'home'])).toMatchObject({ status: 0 })
+  expect(() => git('grep', '<<<<<<<')).toThrow('Command failed')
+  expect(readFileSync(join(folder, 'clusters/home/gitops/kustomization.yaml'), 'utf8')).toMatch(
+    /^(?=.*local-path)(?=.*cert-manager)/s,
+  )
+})
+
 describe('init', () => {
   test('writes a repository that validates, plans and renders as it is', async () => {
     using repository = temporaryRepository(ORIGIN)

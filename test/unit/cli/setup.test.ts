@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -13,6 +13,7 @@ import { GUIDE_TOKEN } from '../../../sim/proxmox/guide-token.ts'
 import type { Exchange } from '../../../sim/proxmox/proxmox.ts'
 import { serverUrl } from '../../../src/cli/setup/forges/server-url.ts'
 import { readConfig } from '../../../src/entry/config.ts'
+import { newAgeKey } from '../../../src/secrets/age.ts'
 import { createGithubApp, formOf, submit } from '../../support/github-browser.ts'
 import { runOnProxmoxNode } from '../../support/proxmox-shell.ts'
 import { gitRepository, kustomization, readOnlyKube } from '../../support/read-only-kube.ts'
@@ -122,7 +123,10 @@ test('setup resumes after each missing or wrong answer, and then changes nothing
   })
   const ignored = place.git('ls-files', '--others', '--ignored', '--exclude-standard').split('\n')
   expect(ignored).toEqual(expect.arrayContaining(['runner.yaml', '.slipway/up.env', '.slipway/proxmox-token']))
-  expect(ignored.filter((name) => (statSync(place.path(name)).mode & 0o077) !== 0)).toEqual([])
+  expect(ignored.filter((name) => (statSync(place.path(name)).mode & 0o077) !== 0)).toEqual([
+    'schema/cluster.schema.json',
+    'schema/policy.schema.json',
+  ])
   expect(done.out + done.err).not.toContain(GUIDE_TOKEN.secret)
 
   const snapshot = () =>
@@ -281,6 +285,83 @@ test('a resumed setup warns about the recovery key, and suggests `recover` only 
   const later = await place.setup(proxmox())
   expect(later.out).toContain('recover home')
   expect(later.out).not.toContain('recovery.agekey decrypts all secrets')
+})
+
+/** Runs commands with a home directory inside `.git`, which may already have an age key file. */
+async function withHome(forge: SimForge, keys?: string) {
+  const place = await site(forge)
+  onTestFinished(() => place[Symbol.dispose]())
+  const { token } = (await forge.credentials()) as { readonly token: string }
+  const environment = { SLIPWAY_GITLAB_TOKEN: token, HOME: place.path('.git/home'), USER: 'ada' }
+  const file = place.path('.git/home/.config/sops/age/keys.txt')
+  if (keys !== undefined) {
+    mkdirSync(join(file, '..'), { recursive: true })
+    writeFileSync(file, keys, { mode: 0o600 })
+  }
+  const run = (...argv: string[]) => slipway(place.folder, argv, { environment })
+  return {
+    ...place,
+    file,
+    setup: (...argv: string[]) => place.setup([...proxmox(), ...argv], { environment }),
+    async readsSecretWithoutRecoveryKey(): Promise<boolean> {
+      rmSync(place.path('.slipway/recovery.agekey'), { force: true })
+      expect(await run('secrets', 'new', 'home', 'notes', '--generate', 'password')).toMatchObject({ status: 0 })
+      return (await run('secrets', 'decrypt', 'clusters/home/apps/notes.sops.yaml')).status === 0
+    },
+  }
+}
+
+test('setup creates a private identity that reads Secrets without the recovery key, but no backups', async () => {
+  await using forge = await simGitlab()
+  const place = await withHome(forge)
+  const { out, err } = await place.setup()
+  expect(out).toContain(`Created your age identity in ${place.file}`)
+  expect(out + err).not.toMatch(/AGE-SECRET-KEY|No key of your own/)
+  expect(statSync(place.file).mode & 0o777).toBe(0o600)
+  const [, own = ''] = /(age1\w+) # ada\n/.exec(place.read('.sops.yaml')) ?? []
+  expect(place.read('clusters/home/cluster.yaml')).not.toContain(own)
+  expect(await place.readsSecretWithoutRecoveryKey()).toBe(true)
+})
+
+test('setup reuses an identity and leaves its file alone', async () => {
+  await using forge = await simGitlab()
+  const { identity } = await newAgeKey()
+  const place = await withHome(forge, identity)
+  expect((await place.setup()).out).not.toContain(identity)
+  expect(readFileSync(place.file, 'utf8')).toBe(identity)
+  expect(await place.readsSecretWithoutRecoveryKey()).toBe(true)
+})
+
+test("setup does not take the recovery key for the user's own", async () => {
+  await using forge = await simGitlab()
+  const { identity, recipient } = await newAgeKey()
+  const place = await withHome(forge, identity)
+  await place.setup('--recovery', recipient)
+  const [first, ...rest] = readFileSync(place.file, 'utf8').split('\n')
+  expect(first).toBe(identity)
+  writeFileSync(place.file, rest.join('\n'))
+  expect(await place.readsSecretWithoutRecoveryKey()).toBe(true)
+})
+
+test('setup leaves an encrypted key file alone, and says that the user has no key yet', async () => {
+  await using forge = await simGitlab()
+  const encrypted = '-----BEGIN AGE ENCRYPTED FILE-----\nYWdl\n-----END AGE ENCRYPTED FILE-----\n'
+  const place = await withHome(forge, encrypted)
+  expect(await place.setup()).toMatchObject({ status: 0, out: expect.stringContaining('No key of your own') })
+  expect(readFileSync(place.file, 'utf8')).toBe(encrypted)
+})
+
+test('setup spreads three control planes, and runner.yaml does not offer their shared address', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  expect(await place.problem([...proxmox(), '--worker-size', '4,8,60'])).toMatchObject({ code: 'cli.option' })
+  const shape = ['--control-planes', '3', '--workers', '1', '--worker-size', '2,4GiB,30GiB']
+  expect(await place.setup([...proxmox(), ...shape])).toMatchObject({ status: 0 })
+  expect(place.read('clusters/home/cluster.yaml')).toMatch(
+    /endpoint: \{ address: 10\.4\.0\.15,.*node: \[pve1, pve2, pve1\].*name: w-1\n.*id: 404\n/s,
+  )
+  const { hosts } = readRunnerConfig(place.path('runner.yaml')).allow
+  expect(hosts.slice(3, 5)).toEqual(['10.4.0.14', '10.4.0.16'])
 })
 
 test('a cluster that is deleted and set up again has backups for the same recovery key', async () => {

@@ -279,17 +279,20 @@ describe('an unreachable machine', () => {
   })
 })
 
-test.each(['runner.app-unreachable', 'store.unavailable', 'source.unreachable'])('a step outlasts an outage: %s', async (code) => {
-  let attempts = 0
-  const { actions } = world({
-    apply: async (name, w) => {
-      attempts += 1
-      if (attempts <= 12) throw new Problem({ code, what: 'restarting', retry: 'now' })
-      w.done.set(name, 1)
-    },
-  })
-  expect(await run(plan(step('w-1')), actions)).toEqual({ outcome: 'succeeded' })
-})
+test.each(['runner.app-unreachable', 'store.unavailable', 'source.unreachable'])(
+  'a step outlasts an outage: %s',
+  async (code) => {
+    let attempts = 0
+    const { actions } = world({
+      apply: async (name, w) => {
+        attempts += 1
+        if (attempts <= 12) throw new Problem({ code, what: 'restarting', retry: 'now' })
+        w.done.set(name, 1)
+      },
+    })
+    expect(await run(plan(step('w-1')), actions)).toEqual({ outcome: 'succeeded' })
+  },
+)
 
 describe('an optional machine', () => {
   const unreachable = new Problem({ code: 'ssh.unreachable', what: 'nobody answers', retry: 'never' })
