@@ -183,6 +183,9 @@ slipway config set home gitops.interval 3s`)
     await api('POST', `${REPOSITORY}/pulls/2/merge`, { Do: 'merge' })
   }, WAIT)
 
+  // Before you rely on it: the recovery key leaves this machine.
+  rmSync(join(cwd, '.slipway/recovery.agekey'))
+
   const stopUp = async () => {
     await up.answer('watching', '\u0003')
     await up.shows('stopped')
