@@ -84,7 +84,7 @@ const REVIEW_LAYERS = [
 /** The directories of `src/cli`, from the top. */
 const CLI_LAYERS = [
   ['main.ts'],
-  ['commands'],
+  ['commands', 'guessed-commands.ts'],
   ['recover', 'completion', 'status', 'service'],
   ['setup'],
   ['init', 'doctor'],

@@ -1,4 +1,4 @@
-import { type AnyCommand, type CommandEntry, GLOBAL_OPTIONS } from '../src/cli/command.ts'
+import { type AnyCommand, argumentsOf, type CommandEntry, GLOBAL_OPTIONS } from '../src/cli/command.ts'
 import { commands } from '../src/cli/commands/index.ts'
 
 const loaded = await Promise.all(commands.map(async (entry) => ({ ...entry, ...(await entry.load()) })))
@@ -26,12 +26,13 @@ function page(): string {
 }
 
 function section(command: CommandEntry & AnyCommand): string {
-  const { name, arguments: given, argumentText, options = [], summary, details, output, exits } = command
+  const { name, arguments: given, formerName, options = [], summary, details, output, exits } = command
+  const described = argumentsOf(command).flatMap(([one, text]) => (text === undefined ? [] : [`\`${one}\`: ${text}.`]))
   return [
     `## ${name}`,
-    `\`slipway ${name}${given === undefined ? '' : ` ${given}`}\`: ${summary}.`,
+    `\`slipway ${name}${given === undefined ? '' : ` ${given}`}\`: ${summary}.${formerName === undefined ? '' : ` \`slipway ${formerName}\` is the same command.`}`,
     ...(details === undefined ? [] : [details]),
-    ...(argumentText === undefined ? [] : [`\`${given}\`: ${argumentText}.`]),
+    ...(described.length === 0 ? [] : [described.join(' ')]),
     ...(options.length === 0 ? [] : [optionTable(options)]),
     `With \`--json\`:${jsonText(output)}`,
     Object.entries(exits)

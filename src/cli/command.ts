@@ -6,6 +6,8 @@ import type { Terminal } from './terminal/terminal.ts'
 export interface CommandEntry {
   /** `plan`, or `runner enroll` for a command of a group. */
   readonly name: string
+  /** An earlier name in the same group, which keeps working. */
+  readonly formerName?: string
   /** One line, without a full stop. */
   readonly summary: string
   /** The heading that `slipway --help` lists it under. The commands of a group share one. */
@@ -17,7 +19,8 @@ export interface CommandEntry {
 export interface CommandSpec<Options> {
   /** In Commander syntax: `[cluster...]`, `<name>`, `<file> <path>`. */
   readonly arguments?: string
-  readonly argumentText?: string
+  /** A list if there are several arguments, in their order. */
+  readonly argumentText?: string | readonly string[]
   readonly options?: readonly (readonly [flags: string, text: string])[]
   /** Longer description for the reference page, in Markdown. */
   readonly details?: string
@@ -62,6 +65,8 @@ export async function buildProgram(
     .description('Merge a pull request, launch a cluster.')
     .exitOverride()
     .configureOutput({ writeOut: terminal.out, writeErr: terminal.err, getOutHasColors: () => false })
+    // The caller prints usage errors, because it may know better what was meant.
+    .configureOutput({ outputError: () => undefined })
     .configureHelp({ showGlobalOptions: true, subcommandTerm: (command) => command.name() })
     .helpOption('-h, --help', 'Show help')
     .commandsGroup(`${commands[0]?.section}:`)
@@ -78,10 +83,11 @@ export async function buildProgram(
       groups.set(first, parent)
     }
     const command = parent.command(second ?? first).description(entry.summary)
-    if (!words.every((word) => argv.includes(word))) continue
+    const formerWords = entry.formerName?.split(' ')
+    if (formerWords !== undefined) command.aliases(formerWords.slice(-1))
+    if (![words, formerWords].some((name) => name?.every((word) => argv.includes(word)))) continue
     const spec = await entry.load()
-    if (spec.arguments?.includes(' ') === true) command.arguments(spec.arguments)
-    else if (spec.arguments !== undefined) command.argument(spec.arguments, spec.argumentText)
+    for (const [name, text] of argumentsOf(spec)) command.argument(name, text)
     for (const [flags, text] of spec.options ?? []) command.addOption(new Option(flags, text))
     command.action(async (...given: unknown[]) => {
       const { options, names: args } = readArguments(given)
@@ -93,9 +99,15 @@ export async function buildProgram(
   return program
 }
 
+/** Each argument of a command with its description. */
+export function argumentsOf(spec: AnyCommand): readonly (readonly [name: string, text: string | undefined])[] {
+  const texts = [spec.argumentText].flat()
+  return spec.arguments?.split(' ').map((name, at) => [name, texts[at]] as const) ?? []
+}
+
 /** Descriptions of the command groups. */
 export const GROUPS: Readonly<Record<string, string>> = {
-  node: 'Add and remove machines in a cluster file',
+  node: 'List and reboot nodes; add and remove machines in a cluster file',
   config: 'Read and change values in a cluster file',
   secrets: 'Manage SOPS-encrypted files and their age recipients, in any repository',
   keys: 'Inspect, rotate and revoke cluster keys',

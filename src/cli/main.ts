@@ -3,6 +3,7 @@ import type { ProblemFields } from '../core/base/problem.ts'
 import { buildProgram } from './command.ts'
 import type { ParsedGlobals } from './call.ts'
 import { commands } from './commands/index.ts'
+import { realWayOf } from './guessed-commands.ts'
 import { processTerminal, type Terminal } from './terminal/terminal.ts'
 
 /**
@@ -20,24 +21,37 @@ export async function main(given: readonly string[], terminal: Terminal = proces
     await program.parseAsync([...argv], { from: 'user' })
     return status
   } catch (error) {
-    if (error instanceof CommanderError && error.exitCode === 0) return 0
-    const { reportFailure, withoutSecrets } = await import('./output/failure.ts')
-    // Commander has already printed what is wrong with the command line.
-    if (error instanceof CommanderError) {
-      if (argv.includes('--json')) terminal.out(`${JSON.stringify({ problems: [withoutSecrets(usage(error))] })}\n`)
-      return error.exitCode
-    }
+    if (error instanceof CommanderError) return reportUsage(error, program.args, argv.includes('--json'), terminal)
+    const { reportFailure } = await import('./output/failure.ts')
     return reportFailure(error, program.opts<ParsedGlobals>(), terminal)
   }
 }
 
-function usage({ code, message }: CommanderError): ProblemFields {
-  return {
-    code: 'cli.usage',
-    what: code === 'commander.help' ? 'no command given' : message.replace(/^error: /, ''),
-    remedy: 'Run the command with --help for usage.',
-    retry: 'never',
+/** Reports a command line that ran no command. Commander has printed the help, if that is the outcome. */
+async function reportUsage(
+  { code, message, exitCode }: CommanderError,
+  args: readonly string[],
+  json: boolean,
+  terminal: Terminal,
+): Promise<number> {
+  const words = args.filter((word) => !word.startsWith('-'))
+  const realWay = realWayOf(words, commands)
+  const isHelp = code.startsWith('commander.help')
+  // A second line suggests a command with a similar spelling.
+  const error = realWay === undefined ? message : message.replace(/\n.*/s, '')
+  if (!isHelp) terminal.err(`${error}\n`)
+  if (realWay !== undefined) terminal.err(`  → ${realWay}\n`)
+  if (json && exitCode !== 0) {
+    const { withoutSecrets } = await import('./output/failure.ts')
+    const problem: ProblemFields = {
+      code: 'cli.usage',
+      what: isHelp ? 'no command given' : error.replace(/^error: /, ''),
+      remedy: realWay ?? 'Run the command with --help for usage.',
+      retry: 'never',
+    }
+    terminal.out(`${JSON.stringify({ problems: [withoutSecrets(problem)] })}\n`)
   }
+  return exitCode
 }
 
 /** Maps `--version` and `help GROUP COMMAND` to commands. Commander's own `help` stops at the group. */

@@ -253,7 +253,7 @@ export function otherIdentity(lan: ClusterLan, fresh: string): Problem {
   return new Problem({
     code: 'rotation.other-identity',
     what: `this runner has no identity for recipient ${fresh} of ${lan.spec.name}`,
-    remedy: `Restore the runner's state directory. If it is lost, comment \`/slipway rotate secrets ${lan.spec.name}\` to start again.`,
+    remedy: `Restore the runner's state directory. If it is lost, comment \`/slipway rotate age-key ${lan.spec.name}\` to start again.`,
     retry: 'later',
   })
 }

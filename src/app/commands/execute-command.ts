@@ -27,7 +27,7 @@ export async function executeCommand(
   const { author, pull: number } = context
   if (command.kind === 'unknown') {
     return [
-      'Unknown command. `/slipway` accepts `plan`, `apply`, `apply --ignore-unhealthy`, `status`, `cancel` and `rotate keys|secrets|credentials` with optional cluster names, `revert` without one, and `destroy`, `revoke keys` and `rotate secrets CLUSTER remove RECIPIENT` with one cluster name.',
+      'Unknown command. `/slipway` accepts `plan`, `apply`, `apply --ignore-unhealthy`, `status`, `cancel` and `rotate keys|age-key|credentials` with optional cluster names, `revert` without one, and `destroy`, `revoke keys` and `rotate age-key CLUSTER remove RECIPIENT` with one cluster name.',
     ]
   }
   if (command.kind === 'revert') return [await revertPullRequest(app, repo, number, author)]

@@ -16,7 +16,7 @@ export function identitySlot(repo: RepoRef, cluster: string): PullRequestSlot<Id
     key: keys.identityRotation(repo, cluster),
     advance: advanceIdentity,
     purpose: `re-encrypts the secrets of ${cluster} with its new age key`,
-    command: `/slipway rotate secrets ${cluster}`,
+    command: `/slipway rotate age-key ${cluster}`,
   }
 }
 

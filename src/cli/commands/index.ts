@@ -129,8 +129,9 @@ const dailyUse: Entries = [
     load: async () => (await import('./secrets/new.ts')).secretsNew,
   },
   {
-    name: 'secrets rotate',
-    summary: 'Re-encrypt files with new data keys',
+    name: 'secrets reencrypt',
+    formerName: 'secrets rotate',
+    summary: 'Re-encrypt files with new data keys, like `sops rotate`; no age key changes',
     load: async () => (await import('./secrets/rotate.ts')).secretsRotate,
   },
   {

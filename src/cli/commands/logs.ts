@@ -143,7 +143,8 @@ function runNotFound(job: string | undefined): Problem {
   return new Problem({
     code: 'cli.no-run',
     what: job === undefined ? 'no runs found' : `run "${job}" not found`,
-    remedy: "List runs with slipway logs --list, or read the app's log with --admin-url or --database.",
+    remedy:
+      "List runs with slipway logs --list, or read the app's log with --admin-url or --database. For a node's log, run slipway ssh MACHINE -- sudo journalctl -e.",
     retry: 'never',
   })
 }

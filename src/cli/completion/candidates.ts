@@ -22,7 +22,9 @@ export async function completeWords(
   const before = words.slice(0, -1)
   const globals = toOptions(GLOBAL_OPTIONS)
   const path = positionals(before, globals)
-  const entry = commands.find(({ name }) => name.split(' ').every((word, index) => word === path[index]))
+  const entry = commands.find(({ name, formerName }) =>
+    [name, formerName].some((one) => one?.split(' ').every((word, index) => word === path[index])),
+  )
   const command = await entry?.load()
   const options = [...toOptions(command?.options ?? []), ...globals]
   const given = positionals(before, options).slice(entry?.name.split(' ').length)

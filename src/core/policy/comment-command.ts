@@ -46,7 +46,7 @@ const CONFIRM = /^[A-Za-z0-9+/]{8}$/
 
 /**
  * Parses `/slipway plan|apply|status|cancel [cluster …]`, `/slipway destroy CLUSTER`, `/slipway revert`,
- * `/slipway rotate keys|secrets [cluster …]`, `/slipway rotate secrets CLUSTER remove RECIPIENT`,
+ * `/slipway rotate keys|age-key [cluster …]`, `/slipway rotate age-key CLUSTER remove RECIPIENT`,
  * `/slipway rotate credentials COMPONENT [cluster …]` and `/slipway revoke keys CLUSTER [code]` from a
  * comment. A command must be on its own line and start in the first column. Quoted or indented lines, code fences and
  * HTML comments are ignored.
@@ -112,14 +112,16 @@ function readClusterCommand(word: string, clusters: readonly string[]): Command 
 }
 
 function readKeyCommand(kind: 'rotate' | 'revoke', words: readonly string[]): Command {
-  const [what = '', ...clusters] = words
+  const [named = '', ...clusters] = words
+  // `secrets` is the former name of `age-key`, and keeps working.
+  const what = named === 'age-key' ? 'secrets' : named
   const unknown = (word: string): Command => ({ kind: 'unknown', word })
   if (kind === 'rotate') {
     if (what === 'credentials') {
-      const [component = '', ...named] = clusters
+      const [component = '', ...selected] = clusters
       const invalid = clusters.find((name) => !NAME.test(name))
-      if (component === '' || invalid !== undefined || named.length > MAX_CLUSTERS) return unknown(invalid ?? what)
-      return { kind, what, component, clusters: [...new Set(named)] }
+      if (component === '' || invalid !== undefined || selected.length > MAX_CLUSTERS) return unknown(invalid ?? what)
+      return { kind, what, component, clusters: [...new Set(selected)] }
     }
     if (what !== 'keys' && what !== 'secrets') return unknown(`${kind} ${what}`.trim())
     // A recipient is also a valid cluster name, so a misspelt removal would otherwise start a plain rotation.
@@ -133,7 +135,7 @@ function readKeyCommand(kind: 'rotate' | 'revoke', words: readonly string[]): Co
     if (invalid !== undefined || clusters.length > MAX_CLUSTERS) return unknown(invalid ?? kind)
     return { kind, what, clusters: [...new Set(clusters)] }
   }
-  if (what !== 'keys') return unknown(`${kind} ${what}`.trim())
+  if (what !== 'keys') return unknown(`${kind} ${named}`.trim())
   // Revoking stops a cluster from syncing, so it never defaults to all clusters of the pull request.
   const [cluster = '', confirm, ...extra] = clusters
   const invalid = extra[0] ?? [cluster].find((name) => !NAME.test(name))

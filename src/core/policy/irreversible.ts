@@ -69,7 +69,7 @@ function destroyedMachines(current: ClusterSpec | undefined, reverted: ClusterSp
 const ROTATION_BRANCH = /^slipway\/(?:identity|credential)-/
 
 const ROTATE_AGAIN =
-  'Rotate it again instead, with `/slipway rotate secrets` or `/slipway rotate credentials COMPONENT`.'
+  'Rotate it again instead, with `/slipway rotate age-key` or `/slipway rotate credentials COMPONENT`.'
 
 /** Refuses the pull request of a rotation, which also changes the cluster outside Git. */
 export function revertedRotation(headBranch: string): ProblemFields | undefined {
@@ -94,6 +94,6 @@ export function droppedRecipient(
   if (config === undefined) return undefined
   return irreversible(
     `\`${config}\` would lose the age key of \`${cluster}\`, which could then not decrypt its secrets`,
-    'To replace the key, comment `/slipway rotate secrets`.',
+    'To replace the key, comment `/slipway rotate age-key`.',
   )
 }

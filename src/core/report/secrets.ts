@@ -128,7 +128,7 @@ function recipientChanges(added: readonly string[], removed: readonly string[]):
     ...(removed.length === 0
       ? []
       : [
-          `**${list(removed)} ${removed.length === 1 ? 'is' : 'are'} removed from \`.sops.yaml\`.** A removed key can still decrypt existing files and their Git history. Run \`slipway secrets rotate\`, and rotate the credentials that it could read.`,
+          `**${list(removed)} ${removed.length === 1 ? 'is' : 'are'} removed from \`.sops.yaml\`.** A removed key can still decrypt existing files and their Git history. Run \`slipway secrets reencrypt\`, and rotate the credentials that it could read.`,
         ]),
   ]
 }

@@ -290,7 +290,7 @@ function recipientProblems(
         problem(
           'sops.recipient-extra',
           `${named(recipient)} can decrypt the file but is not listed in .sops.yaml`,
-          `Add the recipient to .sops.yaml, or remove it with slipway secrets updatekeys ${shown} and slipway secrets rotate -i ${shown}, then rotate the secrets it could read.`,
+          `Add the recipient to .sops.yaml, or remove it with slipway secrets updatekeys ${shown} and slipway secrets reencrypt -i ${shown}, then rotate the secrets it could read.`,
         ),
       ),
     ...(rule === undefined ? [] : unlistedKeys(metadata, rule.otherKeys)).map((key) =>

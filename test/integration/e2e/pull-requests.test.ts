@@ -112,7 +112,7 @@ describe.each(['github', 'gitlab'] as const)('pull requests on %s', (kind) => {
     await say('ada', '/slipway retreat')
     await site.reply(
       pull!,
-      'accepts `plan`, `apply`, `apply --ignore-unhealthy`, `status`, `cancel` and `rotate keys|secrets|credentials`',
+      'accepts `plan`, `apply`, `apply --ignore-unhealthy`, `status`, `cancel` and `rotate keys|age-key|credentials`',
     )
     await say('ada', '/slipway cancel home')
     expect(await answer('cancelled')).toContain('### `home`: cancelled after 0 of')

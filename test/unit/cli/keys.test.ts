@@ -165,15 +165,17 @@ describe('slipway keys', () => {
     const unknown = await run('keys', 'rotate', 'nowhere')
     expect(unknown.status).toBe(1)
     expect(unknown.err).toContain('cluster "nowhere" not found')
-    const secrets = await run('keys', 'rotate', 'home', '--secrets')
-    expect(secrets.status).toBe(1)
-    expect(secrets.err).toContain('no runner has reported an age key for home')
+    for (const flag of ['--age-key', '--secrets']) {
+      const ageKey = await run('keys', 'rotate', 'home', flag)
+      expect(ageKey.status).toBe(1)
+      expect(ageKey.err).toContain('no runner has reported an age key for home')
+    }
   })
 
-  test('rotate removes a named age key only with --secrets, from an engine of the user', async () => {
+  test('rotate removes a named age key only with --age-key, from an engine of the user', async () => {
     const recipient = `age1${'q'.repeat(58)}`
-    expect((await run('keys', 'rotate', 'home', '--remove', recipient)).err).toContain('--remove needs --secrets')
-    const built = await run('keys', 'rotate', 'home', '--secrets', '--remove', recipient)
+    expect((await run('keys', 'rotate', 'home', '--remove', recipient)).err).toContain('--remove needs --age-key')
+    const built = await run('keys', 'rotate', 'home', '--age-key', '--remove', recipient)
     expect(built.err).toContain('home has no engine of your own')
     const mistaken = await run('keys', 'rotate', 'home', '--secrets', '--remove', 'AGE-SECRET-KEY-1QQQ')
     expect(mistaken.status).toBe(1)

@@ -77,6 +77,8 @@ test.each([
 
 test.each([
   ['rotate keys home home', { kind: 'rotate', what: 'keys', clusters: ['home'] }],
+  ['rotate age-key home', { kind: 'rotate', what: 'secrets', clusters: ['home'] }],
+  ['revoke age-key home', { kind: 'unknown', word: 'revoke age-key' }],
   ['rotate secrets', { kind: 'rotate', what: 'secrets', clusters: [] }],
   ['rotate credentials valkey home', { kind: 'rotate', what: 'credentials', component: 'valkey', clusters: ['home'] }],
   ['revoke keys home', { kind: 'revoke', what: 'keys', cluster: 'home' }],

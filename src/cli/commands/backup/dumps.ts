@@ -78,7 +78,7 @@ export const dumpsDrill: CommandSpec<Options & { readonly acceptTables?: boolean
 
 export const dumpsRestore: CommandSpec<Options & { readonly over?: string; readonly skipDump?: boolean }> = {
   arguments: '<cluster> <dump>',
-  argumentText: 'Cluster name, and a name from `slipway dumps list`',
+  argumentText: ['Cluster name', 'A name from `slipway dumps list`'],
   options: [
     ['--component <name>', '`postgresql` or `authentik`; required if the cluster has both'],
     ['--over <cluster>', "Repeat the cluster's name to replace a database that has tables"],

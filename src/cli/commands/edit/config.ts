@@ -16,6 +16,7 @@ const KEYS =
 
 export const configGet: CommandSpec<unknown> = {
   arguments: '<cluster> <key>',
+  argumentText: ['Cluster name', 'A dotted path below `spec`, such as `kubernetes.version`'],
   details: `${KEYS} Prints the value as written, and for a machine in a range its own value; the defaults are in the [spec reference](spec.md).`,
   output: '{ cluster: string, key: string, value: unknown }',
   exits: { 0: 'success', 1: 'error, or the key is not set' },
@@ -50,6 +51,7 @@ export const configGet: CommandSpec<unknown> = {
 export const configSet: CommandSpec<EditOptions> = {
   ...EDIT_COMMAND,
   arguments: '<cluster> <key> <value>',
+  argumentText: ['Cluster name', 'A dotted path below `spec`, such as `machines.w-1.memory`', 'A YAML value'],
   details: `${KEYS} The value is YAML, such as \`8\`, \`true\`, \`[a, b]\` or \`{ size: 20Gi }\`. Comments and layout are kept, but a line that grows too long becomes a block. Changing one machine of a range such as \`w-{1..3}\` gives it an entry of its own. The file is left unchanged if the result is invalid.`,
   run(call) {
     const [, key = '', value = ''] = call.args

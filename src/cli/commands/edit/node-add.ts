@@ -27,6 +27,7 @@ type Entry = Readonly<Record<string, unknown>>
 export const nodeAdd: CommandSpec<AddOptions> = {
   ...EDIT_COMMAND,
   arguments: '<cluster> <name>',
+  argumentText: ['Cluster name', 'Name of the new machine'],
   options: [
     ['--role <role>', '`worker` or `control-plane` (default: worker)'],
     ['--host <address>', 'Add an existing host, such as `ada@192.168.1.20:22`, instead of a VM'],

@@ -22,6 +22,8 @@ import { deployKeyPage } from '../../workspace/deploy-key-page.ts'
 import { writeFileAtomic } from '../../workspace/file-io.ts'
 
 interface RotateOptions extends AdminOptions {
+  readonly ageKey?: true
+  /** The former name of `ageKey`. */
   readonly secrets?: true
   readonly credential?: string
   readonly remove?: string
@@ -32,10 +34,11 @@ export const keysRotate: CommandSpec<RotateOptions> = {
   argumentText: 'Cluster name',
   options: [
     ...ADMIN_OPTIONS,
-    ['--secrets', 'Rotate the age identity instead, with a pull request that re-encrypts the SOPS files'],
+    ['--age-key', 'Rotate the age identity instead, with a pull request that re-encrypts the SOPS files'],
+    ['--secrets', 'Same as `--age-key`'],
     [
       '--remove <recipient>',
-      'With `--secrets`, also remove this age key of your own from the Flux of an imported cluster',
+      'With `--age-key`, also remove this age key of your own from the Flux of an imported cluster',
     ],
     [
       '--credential <component>',
@@ -43,9 +46,9 @@ export const keysRotate: CommandSpec<RotateOptions> = {
     ],
   ],
   details:
-    "Needs the admin API, or the app's database and settings. The runner generates the new key pair, and the old key is removed only after the cluster has fetched with the new one. `slipway keys status` shows the progress.\n\nIf neither is configured, the command works on a cluster that `slipway apply` created from this machine, and resumes an interrupted rotation. It prints the key to register and the key to remove, and waits for you to do both. With `--secrets`, it re-encrypts the files in the checkout; once they are on the default branch, run the same command again to finish.",
+    "Needs the admin API, or the app's database and settings. The runner generates the new key pair, and the old key is removed only after the cluster has fetched with the new one. `slipway keys status` shows the progress.\n\nIf neither is configured, the command works on a cluster that `slipway apply` created from this machine, and resumes an interrupted rotation. It prints the key to register and the key to remove, and waits for you to do both. With `--age-key`, it re-encrypts the files in the checkout; once they are on the default branch, run the same command again to finish.",
   output:
-    "one JSON document { cluster: string, asked: 'started' | 'going-on' }, or, without an app, one line for each state reached: { kind: 'rotation', rotation: Rotation }; with --secrets { cluster, fresh: string, state: 'sealed' | 'done', files?: string[] }",
+    "one JSON document { cluster: string, asked: 'started' | 'going-on' }, or, without an app, one line for each state reached: { kind: 'rotation', rotation: Rotation }; with --age-key { cluster, fresh: string, state: 'sealed' | 'done', files?: string[] }",
   exits: {
     0: 'with the app, the rotation was requested; without it, the key was replaced',
     1: 'error',
@@ -56,7 +59,8 @@ export const keysRotate: CommandSpec<RotateOptions> = {
     const call = await withUpSettings(given)
     const { options, args, terminal, print, json } = call
     const [cluster = ''] = args
-    const { secrets, credential, remove } = options
+    const { credential, remove } = options
+    const secrets = ageKeyFlag(options)
     if (remove !== undefined) assertRemoval(remove, options, hasApp(options, terminal))
     if (!hasApp(options, terminal)) return rotateWithoutApp(cluster, call)
     const { asked } = await callAdmin(call, 'rotate-key', { cluster, secrets, credential, remove })
@@ -72,6 +76,10 @@ export const keysRotate: CommandSpec<RotateOptions> = {
   },
 }
 
+function ageKeyFlag({ ageKey, secrets }: RotateOptions): true | undefined {
+  return ageKey ?? secrets
+}
+
 const STATES: Readonly<Record<Rotation['state'], string>> = {
   asked: 'generating a new key pair',
   minted: 'waiting for the repository to accept the new key',
@@ -85,11 +93,11 @@ const STATES: Readonly<Record<Rotation['state'], string>> = {
 }
 
 /** The message never quotes the value, which may be a secret key given by mistake. */
-function assertRemoval(recipient: string, { secrets, credential }: RotateOptions, withApp: boolean): void {
-  if (AGE_RECIPIENT.test(recipient) && secrets === true && credential === undefined && withApp) return
+function assertRemoval(recipient: string, options: RotateOptions, withApp: boolean): void {
+  if (AGE_RECIPIENT.test(recipient) && ageKeyFlag(options) && options.credential === undefined && withApp) return
   throw new Problem({
     code: 'rotation.unknown-recipient',
-    what: '--remove needs --secrets, the app, and an age recipient (age1…)',
+    what: '--remove needs --age-key, the app, and an age recipient (age1…)',
     remedy: 'Print the recipient of a key file with age-keygen -y.',
     retry: 'never',
   })
@@ -116,7 +124,7 @@ async function rotateWithoutApp(cluster: string, { options, globals, terminal, p
   return withLocalRotation(config, spec, async (lan, keys) => {
     assertHostKeysKnown(spec)
     try {
-      if (options.secrets === true) {
+      if (ageKeyFlag(options)) {
         const rotated = await rotateIdentityLocally({
           lan,
           mirror: clusterMirror(lan, keys),

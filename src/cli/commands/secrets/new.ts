@@ -3,7 +3,7 @@ import type { NewFlags } from '../../secrets/new-secret.ts'
 
 export const secretsNew: CommandSpec<NewFlags> = {
   arguments: '<cluster> [name]',
-  argumentText: 'A cluster in the repository, and optionally the name of your own Secret',
+  argumentText: ['A cluster in the repository', 'The name of your own Secret'],
   options: [
     ['--ask <keys>', 'Comma-separated keys whose values you are prompted for'],
     ['--generate <keys>', 'Comma-separated keys that get 32 random bytes in base64url'],

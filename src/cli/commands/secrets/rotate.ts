@@ -26,7 +26,7 @@ export const secretsRotate: CommandSpec<RotateFlags> = {
     ...READ_OPTIONS,
   ],
   details:
-    'A removed recipient cannot decrypt later versions of a file. It can still decrypt the old versions in Git history, so rotate the secrets themselves too.',
+    'A removed recipient cannot decrypt later versions of a file. It can still decrypt the old versions in Git history, so rotate the secrets themselves too. To replace the age key of a cluster, use `slipway keys rotate --age-key`.',
   output: '{ files: { file: string, outcome: string, text?: string }[], problems: Problem[] }',
   exits: SOPS_EXITS,
   run: (call) =>

@@ -22,7 +22,7 @@ const MAX_GENERATED = 1024
 
 export const secretsSet: CommandSpec<SetFlags> = {
   arguments: '<file> <path>',
-  argumentText: 'An encrypted file and a key path: `\'["stringData"]["password"]\'` or `stringData.password`',
+  argumentText: ['An encrypted file', 'A key path: `\'["stringData"]["password"]\'` or `stringData.password`'],
   options: [
     ['--as-json', 'Parse the value as JSON instead of using it as a string'],
     ['--generate <bytes>', 'Generate a random value of this many bytes, in base64url, without printing it'],

@@ -12,7 +12,7 @@ interface UnsetFlags extends FileFlags {
 
 export const secretsUnset: CommandSpec<UnsetFlags> = {
   arguments: '<file> <path>',
-  argumentText: 'An encrypted file and a key path: `\'["stringData"]["password"]\'` or `stringData.password`',
+  argumentText: ['An encrypted file', 'A key path: `\'["stringData"]["password"]\'` or `stringData.password`'],
   options: [
     ['--idempotent', 'Succeed without changes if the path does not exist'],
     ...READ_OPTIONS.filter(([flags]) => !flags.startsWith('--filename')),

@@ -11,7 +11,7 @@ export const secretsUpdatekeys: CommandSpec<FileFlags & { readonly yes?: true }>
   argumentText: 'Encrypted files, or directories to search for them',
   options: [['-y, --yes', 'Write files without asking for confirmation'], ...READ_OPTIONS],
   details:
-    'Run this after adding or removing a recipient. A removed recipient may have saved the data key, so also run `slipway secrets rotate -i` and rotate the secrets.',
+    'Run this after adding or removing a recipient. A removed recipient may have saved the data key, so also run `slipway secrets reencrypt -i` and rotate the secrets.',
   output: '{ files: { file: string, outcome: string }[], problems: Problem[] }',
   exits: { ...SOPS_EXITS, 61: '`.sops.yaml` not found', 111: 'no creation rule matches the file' },
   async run(call) {

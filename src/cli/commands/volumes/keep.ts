@@ -16,7 +16,7 @@ interface KeepOptions {
 
 export const volumesKeep: CommandSpec<KeepOptions> = {
   arguments: '<cluster> <volume>',
-  argumentText: 'Cluster name, and the name of the PersistentVolume',
+  argumentText: ['Cluster name', 'Name of the PersistentVolume'],
   options: [
     ['--for <days>', 'Keep it at least this long from now, such as `30d`'],
     ['--forever', 'Keep it until you purge it'],

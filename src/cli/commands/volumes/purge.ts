@@ -9,7 +9,7 @@ const IF_INTERRUPTED = 'A purge that has started continues. `slipway volumes lis
 
 export const volumesPurge: CommandSpec<{ readonly yes?: boolean }> = {
   arguments: '<cluster> <volume>',
-  argumentText: 'Cluster name, and the name of the PersistentVolume',
+  argumentText: ['Cluster name', 'Name of the PersistentVolume'],
   options: [['--yes', 'Skip the confirmation prompt']],
   details:
     'Sets the reclaim policy back to `Delete`, and waits up to three minutes for the provisioner to delete the data. This cannot be undone. It refuses a volume that is in use, whose storage another volume names, or that you set to `Retain` yourself.',

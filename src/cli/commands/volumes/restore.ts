@@ -10,7 +10,7 @@ import { unlessInterrupted } from './interrupted.ts'
 
 export const volumesRestore: CommandSpec<{ readonly to?: string; readonly yes?: boolean }> = {
   arguments: '<cluster> <volume>',
-  argumentText: 'Cluster name, and the name of the PersistentVolume',
+  argumentText: ['Cluster name', 'Name of the PersistentVolume'],
   options: [
     ['--to <claim>', 'The claim to bind it to, as `name` or `namespace/name` (default: its former claim)'],
     ['--yes', 'Replace an existing claim, or create the namespace of `--to`, without asking'],

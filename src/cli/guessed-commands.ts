@@ -1,0 +1,80 @@
+import type { CommandEntry } from './command.ts'
+
+const MERGE = 'Then merge the change, or run `slipway apply CLUSTER`.'
+
+/** What people type for something that has no command of that name, and how it is done. */
+const GUESSES: readonly (readonly [guesses: readonly string[], way: string])[] = [
+  [
+    ['destroy', 'delete', 'down', 'teardown', 'reset', 'uninstall'],
+    'To destroy a cluster, run `slipway config set CLUSTER lifecycle destroy`. Then merge the change and comment `/slipway destroy CLUSTER`, or run `slipway apply CLUSTER`. To leave it running without Slipway, run `slipway detach CLUSTER`.',
+  ],
+  [
+    ['node delete', 'node destroy', 'node rm', 'node down', 'node reset', 'node teardown', 'node uninstall'],
+    `To remove a machine, run \`slipway node remove CLUSTER MACHINE\`. ${MERGE}`,
+  ],
+  [
+    ['upgrade', 'update'],
+    `To upgrade Kubernetes, run \`slipway config set CLUSTER kubernetes.version VERSION\`; for OS updates, run \`slipway config set CLUSTER upgrades.osPackages security\`. ${MERGE}`,
+  ],
+  [
+    ['resize'],
+    `To resize a VM, run \`slipway config set CLUSTER machines.MACHINE.memory 16GiB\`, or the same with \`cores\` or \`disk\`. ${MERGE}`,
+  ],
+  [
+    ['scale', 'join', 'node create', 'node new'],
+    `To add a machine, run \`slipway node add CLUSTER NAME\`; to remove one, \`slipway node remove CLUSTER MACHINE\`. ${MERGE}`,
+  ],
+  [
+    ['rollback', 'revert', 'undo'],
+    'To undo a change, comment `/slipway revert` on its merged pull request, or revert the commit with Git. To get data back, see `slipway volumes restore` and `slipway backup restore`.',
+  ],
+  [
+    ['create', 'new', 'bootstrap'],
+    'To create a cluster, run `slipway setup`, or `slipway init NAME` for the files alone.',
+  ],
+  [['deploy'], 'To deploy, merge a pull request, or run `slipway apply CLUSTER`.'],
+  [
+    ['log', 'logs', 'journal'],
+    "For the log of a run, use `slipway logs`; for a node's, `slipway ssh MACHINE -- sudo journalctl -e`; for a pod's, `kubectl logs`. Slipway's own service logs to the systemd journal.",
+  ],
+  [['login', 'shell', 'exec', 'console'], 'To log in to a node, run `slipway ssh MACHINE`.'],
+  [['nodes', 'machines', 'list', 'ls', 'node get', 'node status'], 'To list the nodes, run `slipway node list`.'],
+  [['get', 'describe', 'info', 'cluster', 'clusters', 'health'], "For a cluster's state, run `slipway status`."],
+  [['pods'], 'To list the pods, run `slipway status --pods`.'],
+  [['restart'], 'To reboot a node, run `slipway node reboot CLUSTER MACHINE`.'],
+  [
+    ['drain', 'cordon', 'uncordon'],
+    'Slipway drains and uncordons nodes as part of a change, and in `slipway node reboot CLUSTER MACHINE`. To do it by hand, use kubectl with the file from `slipway kubeconfig CLUSTER`.',
+  ],
+  [['cancel', 'abort'], 'To stop a run, comment `/slipway cancel` on its pull request.'],
+  [
+    ['rotate', 'rekey'],
+    "To replace a cluster's deploy key, run `slipway keys rotate CLUSTER`; for its age key, add `--age-key`. To give SOPS files new data keys, run `slipway secrets reencrypt`.",
+  ],
+]
+
+/**
+ * How to do what an unknown command asks for. `undefined` if the words name a command, or nothing that is known.
+ * @param words - The command line without its options.
+ */
+export function realWayOf(words: readonly string[], commands: readonly CommandEntry[]): string | undefined {
+  const [first = '', second = ''] = words[0] === 'help' ? words.slice(1) : words
+  const names = commands.flatMap(({ name, formerName }) => (formerName === undefined ? [name] : [name, formerName]))
+  if (names.includes(first) || names.includes(`${first} ${second}`)) return undefined
+  const guessed = (guess: string): string | undefined => GUESSES.find(([guesses]) => guesses.includes(guess))?.[1]
+  const elsewhere = (word: string): string | undefined => {
+    const found = commands.filter(({ name }) => name.split(' ').at(-1) === word)
+    return found.length === 0 ? undefined : `Try ${found.map(({ name }) => `\`slipway ${name}\``).join(' or ')}.`
+  }
+  // `secrets delete` and `backup create` must not lead to destroying or creating a cluster.
+  const isAboutCluster = ['cluster', 'clusters', 'node', 'nodes', 'get'].includes(first) || /^logs?$/.test(second)
+  const subject = first === 'nodes' ? 'node' : first
+  const isAboutNode = /^nodes?$/.test(second)
+  return (
+    guessed(`${subject} ${second}`) ??
+    (isAboutNode ? guessed(`node ${first}`) : undefined) ??
+    (isAboutCluster ? (guessed(second) ?? elsewhere(second)) : undefined) ??
+    guessed(first) ??
+    elsewhere(first)
+  )
+}
