@@ -23,6 +23,7 @@ export { surveyCluster } from './workflows/import/survey-cluster.ts'
 export { readApps } from './workflows/observe/apps.ts'
 export { readFailingUnits } from './workflows/observe/failing-units.ts'
 export { type JobSummary, latestJob } from './workflows/observe/latest-job.ts'
+export { type ListedNode, listNodes } from './workflows/observe/list-nodes.ts'
 export { listPods, type PodSummary } from './workflows/observe/pods.ts'
 export { type ClusterSnapshot, readSnapshot } from './workflows/observe/snapshot.ts'
 export { journalOf } from './workflows/lan-access.ts'
@@ -34,7 +35,9 @@ export {
   withExistingCluster,
   withLan,
 } from './workflows/lan-session.ts'
+export { logIn } from './workflows/log-in.ts'
 export { previewWorkingCopy } from './workflows/preview-objects.ts'
+export { rebootNode, type RebootResult } from './workflows/reboot-node.ts'
 export { recoverCluster, type RecoveryProposal } from './workflows/recover/recover-cluster.ts'
 export { restoreBackup, type RestoreProposal } from './workflows/restore/restore-backup.ts'
 export { rotateDeployKeyLocally } from './workflows/rotate/local-deploy-key.ts'

@@ -10,6 +10,7 @@ import { inComment } from '../../src/core/report/continuation.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Log } from '../../src/ports/log.ts'
+import { awaitJobLock } from './await-job-lock.ts'
 import { readClusterFile } from './cluster-file.ts'
 import { siteProblems } from '../workflows/policy/policy.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
@@ -314,6 +315,7 @@ async function performAccepted<Lan>(
   abandoned: AbortSignal,
 ): Promise<void> {
   const { request, spec, fence } = job
+  using _ = await awaitJobLock(agent, spec.name, signal)
   await using lan = await agent.lan.open({
     repository: request.repository,
     spec,

@@ -1,4 +1,5 @@
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
+import type { UserStreams } from './ssh/user-session.ts'
 
 /** The result of a script that ran on a machine. */
 export interface RemoteResult {
@@ -45,6 +46,13 @@ export interface Remote {
     content: AsyncIterable<Uint8Array>,
     options: Omit<TransferOptions, 'maxBytes'>,
   ): Promise<void>
+  /**
+   * Runs a user's command, or the login shell, as the login user and without a time limit.
+   * @param attach - Called after the login, so that Ctrl-C still ends an attempt to connect.
+   * @returns the exit status
+   * @throws Problem as {@link Remote.run}.
+   */
+  userSession(target: SshTarget, command: string | undefined, attach: () => UserStreams): Promise<number>
   /** The connection as the host sees it: `client-address client-port server-address server-port`, or an empty string. */
   sshConnection(target: SshTarget, options: Omit<TransferOptions, 'maxBytes'>): Promise<string>
   /** The host key that a server presents, without logging in. `undefined` if the server is unreachable. */

@@ -11,6 +11,7 @@ import type { Dial } from './https-agent.ts'
 import type { Remote, RemoteResult, TransferOptions } from './remote.ts'
 import { scriptText, shellQuoted } from './shell.ts'
 import { assertSudoAllowed, type Elevate, type Elevation, sudoWith } from './ssh/sudo.ts'
+import { runUserSession, type UserStreams } from './ssh/user-session.ts'
 import { traceScript } from './trace.ts'
 import { algorithmsOf } from './ssh/host-key-algorithms.ts'
 
@@ -95,6 +96,11 @@ export function sshRemote(dial: Dial, identity: SshIdentity, elevate: Elevate = 
     async upload(target, path, content, options) {
       options.signal?.throwIfAborted()
       await (await connection(target)).upload(path, content, options)
+    },
+    async userSession(target, command, attach) {
+      const opened = await connection(target)
+      using streams = attach()
+      return await opened.userSession(command, streams)
     },
     async sshConnection(target, { timeoutMs, signal }) {
       // sudo removes the variable, so a script cannot read it.
@@ -276,6 +282,16 @@ class Connection {
     const session = await this.#session(`echo ${BEGIN}; ${command}`, timeoutMs, signal)
     if (session === undefined) throw lostProblem(this.#target, 'the connection closed before the command started')
     return await this.#result(session, input, timeoutMs, signal)
+  }
+
+  async userSession(command: string | undefined, streams: UserStreams): Promise<number> {
+    const lost = (what: string): Problem =>
+      new Problem({ code: 'ssh.lost', what: `${this.#target.machine}: ${what}`, retry: 'later' })
+    const exit = await runUserSession(this.#client, command, streams).catch((error: unknown) => {
+      throw lost(`cannot start a session: ${messageOf(error)}`)
+    })
+    if (exit === undefined) throw lost('the connection closed before the session ended')
+    return typeof exit === 'number' ? exit : 128 + signalNumber(exit)
   }
 
   #root(): Promise<Elevation> {

@@ -1,4 +1,4 @@
-import { isRecord } from '../../src/core/base/records.ts'
+import { isRecord, valueAt } from '../../src/core/base/records.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
 import type { ClusterLan } from '../lan/lan.ts'
 
@@ -16,6 +16,12 @@ const MAX_NAME = 320
  */
 export function isManagedNode({ metadata }: KubeObject): boolean {
   return Object.keys(metadata.annotations ?? {}).some((name) => name.startsWith('slipway.dev/'))
+}
+
+/** Who keeps pods off the node. `null` if it is schedulable. */
+export function cordonedBy(node: KubeObject): 'slipway' | 'user' | null {
+  if (valueAt(node, 'spec', 'unschedulable') !== true) return null
+  return node.metadata.annotations?.[DRAINED_ANNOTATION] === undefined ? 'user' : 'slipway'
 }
 
 /** Nodes of the spec's machines without a Slipway annotation: new ones, and those from before it was introduced. */

@@ -9,6 +9,8 @@ const TIMEOUT_MS = 30_000
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
 
 export interface HostProbe {
+  /** Changes with every boot. */
+  readonly bootId: string
   /** This process runs on the host. The boot ID also shows that from inside a Docker container or a pod. */
   readonly isRunnerHost: boolean
   /** No package is half installed, and no reboot has been started. */
@@ -25,8 +27,10 @@ export async function probeHost(name: string, lan: Lan): Promise<HostProbe> {
     failure: inspectionFailure(name),
   })
   const ownBootId = existsSync(BOOT_ID_FILE) ? readFileSync(BOOT_ID_FILE, 'utf8').trim() : undefined
+  const bootId = outputField(stdout, 'boot')
   return {
-    isRunnerHost: outputField(stdout, 'boot') === ownBootId,
+    bootId,
+    isRunnerHost: bootId === ownBootId,
     isSettled: outputField(stdout, 'settled') === 'yes',
   }
 }

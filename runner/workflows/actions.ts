@@ -14,6 +14,7 @@ import { awaitMig } from '../host/gpu/await-mig.ts'
 import { findGpuDriver, installGpuDriver } from '../host/gpu/install-driver.ts'
 import { mountDisks } from '../host/mount-disks.ts'
 import { prepareHost } from '../host/prepare-host.ts'
+import { rebootHostAction } from '../host/reboot/reboot-host.ts'
 import { resetHost } from '../host/reset-host.ts'
 import { updatePackages } from '../host/update-packages.ts'
 import { awaitCluster } from '../cluster/await-cluster.ts'
@@ -34,6 +35,7 @@ export const actions: Actions<ClusterLan> = {
     'prepare-host': prepareHost,
     'mount-disks': mountDisks,
     'update-packages': updatePackages,
+    'reboot-host': rebootHostAction,
     'find-gpu-driver': findGpuDriver,
     'install-gpu-driver': installGpuDriver,
     ...distributionActions,

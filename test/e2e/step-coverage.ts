@@ -14,6 +14,7 @@ export const TEST_OF_STEP: { readonly [K in StepKind]: string } = {
   'tag-vm': 'test/unit/runner/providers/proxmox/network-and-tags.test.ts',
   'mount-disks': 'test/integration/e2e/machines.test.ts',
   'update-packages': 'test/integration/runner/host/update-packages.test.ts',
+  'reboot-host': 'test/integration/cli/node.test.ts',
   'install-gpu-driver': 'test/integration/runner/host/gpu-driver.test.ts',
   'find-gpu-driver': 'test/integration/runner/host/gpu-driver.test.ts',
   'await-mig': 'test/integration/runner/host/gpu-driver.test.ts',

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { openCheckout } from './checkout.ts'
 import { FILE, REPOSITORY, realEnvironment } from './environment.ts'
 
 const KUBECTL = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
@@ -63,6 +64,16 @@ test('a rolling reboot stops after the first node when a workload does not retur
       ({ byApp, body }) => byApp && body.includes('### `home`: done'),
     ),
   )
+  expect([await hasRebooted('w-2'), await cordoned()]).toEqual([true, ''])
+  expect(await site.stepsLeft(resized)).toEqual([])
+
+  // The same by hand, from a clone on the runner's machine.
+  using checkout = await openCheckout(site)
+  expect(await checkout.run('slipway node list')).toMatch(/^home: 3 nodes\n[^]* w-2 +worker +Ready +v1\.36\.3 /)
+  expect(await checkout.run(`echo '${mark}' | slipway ssh w-2 -- sudo sh`)).toBe('')
+  expect(await checkout.run("slipway ssh w-2 -- 'hostname; exit 7' </dev/null || echo $?")).toBe('w-2\n7\n')
+  expect(await hasRebooted('w-2')).toBe(false)
+  expect(await checkout.run('slipway node reboot home w-2 --yes')).toContain('✔ w-2 was rebooted.')
   expect([await hasRebooted('w-2'), await cordoned()]).toEqual([true, ''])
   expect(await site.stepsLeft(resized)).toEqual([])
 })

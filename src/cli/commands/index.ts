@@ -74,6 +74,21 @@ const dailyUse: Entries = [
     load: async () => (await import('./kubeconfig.ts')).kubeconfig,
   },
   {
+    name: 'ssh',
+    summary: 'Log in to a machine, or run a command on it',
+    load: async () => (await import('./node/ssh.ts')).ssh,
+  },
+  {
+    name: 'node list',
+    summary: 'List the nodes and their state',
+    load: async () => (await import('./node/list.ts')).nodeList,
+  },
+  {
+    name: 'node reboot',
+    summary: 'Drain a node, reboot it and return it to service',
+    load: async () => (await import('./node/reboot.ts')).nodeReboot,
+  },
+  {
     name: 'node add',
     summary: 'Add a machine to a cluster file',
     load: async () => (await import('./edit/node-add.ts')).nodeAdd,

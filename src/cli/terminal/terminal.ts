@@ -1,3 +1,4 @@
+import { type Attachment, attachProcess } from './attach.ts'
 import { StandardOutput } from './standard-output.ts'
 
 /** The longest text read from standard input. A token has about a hundred characters. */
@@ -31,6 +32,8 @@ export interface Terminal {
   ask(question: string): Promise<string>
   /** Prompts without echoing the input. */
   askSecret(question: string): Promise<string>
+  /** Hands the standard streams to a program on another machine. Standard input cannot be read afterwards. */
+  attach(withScreen: boolean): Attachment
   /** Aborted at the first Ctrl-C or SIGTERM. */
   readonly interrupted: AbortSignal
 }
@@ -125,6 +128,7 @@ export function processTerminal(): Terminal {
         lines.close()
       }
     },
+    attach: attachProcess,
     get interrupted() {
       return interrupting().signal
     },

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect } from 'vitest'
 import { type E2eEnvironment, REPOSITORY } from '../../e2e/environment.ts'
-import { slipway, temporaryRepository } from '../../unit/cli/console.ts'
+import { type ConsoleOptions, slipway, temporaryRepository } from '../../unit/cli/console.ts'
 
 /** Builds a cluster from a pull request, and checks its file out on the runner's machine. */
 export async function runningCluster(site: E2eEnvironment, file: string, text: string) {
@@ -15,5 +15,10 @@ export async function runningCluster(site: E2eEnvironment, file: string, text: s
   writeFileSync(join(folder, file), text)
   writeFileSync(join(folder, 'known_hosts'), site.forge.knownHosts)
   const globals = ['--config', join(site.folder, 'runner.yaml'), '--known-hosts', 'known_hosts']
-  return { ...repository, globals, run: (...argv: readonly string[]) => slipway(folder, [...argv, ...globals]) }
+  return {
+    ...repository,
+    globals,
+    run: (...argv: readonly string[]) => slipway(folder, [...argv, ...globals]),
+    runWith: (options: ConsoleOptions, ...argv: readonly string[]) => slipway(folder, [...globals, ...argv], options),
+  }
 }

@@ -13,7 +13,7 @@ import {
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
-import { Readable } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, test } from 'vitest'
 import { createDialer } from '../../../runner/clients/dial.ts'
@@ -171,6 +171,35 @@ describe('the OpenSSH server', () => {
     const script = 'id -u; printf "%s\\n" "$SECRET"; echo bad >&2; exit 7'
     const result = await host.remote.run(host.target, script, { SECRET: 'it\'s $HOME `id`\nand "more"' }, WITHIN)
     expect(result).toEqual({ exit: 7, stdout: '0\nit\'s $HOME `id`\nand "more"\n', stderr: 'bad\n' })
+  })
+
+  test("gives a user's command a terminal that follows the window, and reports how it ended", async () => {
+    await using host = await openSshHost()
+    const [input, output] = [new PassThrough(), new PassThrough()]
+    let printed = ''
+    output.on('data', (part: Buffer) => (printed += part.toString()))
+    let size = { rows: 30, columns: 90 }
+    const listeners: (() => void)[] = []
+    const screen = { type: 'vt100', size: () => size, onResize: (one: () => void) => void listeners.push(one) }
+    const streams = { input, output, errors: output, screen, [Symbol.dispose]: () => undefined }
+    const ended = host.remote.userSession(
+      host.target,
+      'echo $TERM; stty size; read -r n; stty size; exit $n',
+      () => streams,
+    )
+    await expect.poll(() => printed).toContain('vt100\r\n30 90')
+    size = { rows: 40, columns: 120 }
+    for (const listener of listeners) listener()
+    input.write('9\n')
+    expect(await ended).toBe(9)
+    expect(printed).toContain('40 120')
+
+    const plain = () => ({ ...streams, screen: undefined })
+    expect(await host.remote.userSession(host.target, 'kill -TERM $$', plain)).toBe(143)
+    const lost = host.remote.userSession(host.target, 'echo waiting; cat', plain)
+    await expect.poll(() => printed).toContain('waiting')
+    host.cut()
+    await expect(lost).rejects.toMatchObject({ code: 'ssh.lost' })
   })
 
   test('transfers files of any size in both directions, in chunks and atomically', async () => {

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable, Writable } from 'node:stream'
 import { main } from '../../../src/cli/main.ts'
 import type { Terminal } from '../../../src/cli/terminal/terminal.ts'
 
@@ -53,6 +54,15 @@ export async function slipway(folder: string, argv: readonly string[], options: 
       out += question
       return answers?.shift() ?? ''
     },
+    attach: (withScreen) => ({
+      input: Readable.from([options.input ?? '']),
+      output: writingTo(terminal.out),
+      errors: writingTo(terminal.err),
+      screen: withScreen
+        ? { type: 'xterm', size: () => ({ rows: 24, columns: 100 }), onResize: () => undefined }
+        : undefined,
+      [Symbol.dispose]: () => undefined,
+    }),
     interrupted: options.interrupted ?? new AbortController().signal,
   }
   const status = await main(argv, terminal)
@@ -62,6 +72,15 @@ export async function slipway(folder: string, argv: readonly string[], options: 
       line.startsWith('{') && line.endsWith('}') ? [JSON.parse(line) as Record<string, unknown>] : [],
     )
   return { status, out, err, json }
+}
+
+function writingTo(write: (text: string) => void): Writable {
+  return new Writable({
+    write(part: Buffer, _, done) {
+      write(part.toString())
+      done()
+    },
+  })
 }
 
 /**

@@ -69,6 +69,18 @@ function site(objects: typeof kube.objects, files: Record<string, string> = {}) 
 const reasons = (...names: string[]) => ({ unsupported: names.map((reason) => ({ reason })) })
 const refused = (code: string) => ({ problems: [{ code }] })
 
+test('an imported cluster has a node list, but no machine to log in to or reboot', async () => {
+  const status = { conditions: [{ type: 'Ready', status: 'True' }], nodeInfo: { kubeletVersion: 'v1.34.2' } }
+  using place = site([...bootstrap(), object('v1', 'Node', 'mini', { status })])
+  expect(await place.run()).toMatchObject({ status: 0 })
+  const run = (line: string) => slipway(place.folder, line.split(' '))
+  expect((await run('node list --json')).json).toMatchObject([
+    { clusters: [{ cluster: 'home', nodes: [{ name: 'mini', status: 'Ready', version: 'v1.34.2' }] }] },
+  ])
+  for (const line of ['ssh mini', 'node reboot home mini'])
+    expect((await run(line)).err).toContain('spec.needs-machines')
+})
+
 describe('Flux', () => {
   test('imports a bootstrapped cluster with GET requests only, and none for a Secret', async () => {
     using place = site(

@@ -64,6 +64,7 @@ export function factsAfter(step: Step, facts: Facts): Facts {
         machines: withoutVm(facts, step.connection, step.vmid),
         strays: facts.strays.filter(({ connection, vmid }) => connection !== step.connection || vmid !== step.vmid),
       }
+    case 'reboot-host':
     case 'find-gpu-driver':
     case 'await-mig':
       return facts

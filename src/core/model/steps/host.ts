@@ -189,6 +189,20 @@ export const hostSteps = {
     role: 'configure',
   }),
   /**
+   * Reboots a host if etcd keeps quorum without it, and waits for its kubelet and etcd. Only `slipway node reboot` plans
+   * this step.
+   */
+  'reboot-host': defineStep<{
+    readonly target: SshTarget
+    readonly mark: string
+    /** The kernel's boot ID when the step was planned. The step is done once the host has another. */
+    readonly bootId: string
+  }>({
+    label: ['rebooting', 'rebooted'],
+    seconds: 60,
+    role: 'configure',
+  }),
+  /**
    * Installs the NVIDIA driver and the newest kernel that it is built for, disables nouveau, reboots and runs
    * `nvidia-smi`. A working driver is replaced only if `branch` is the number of another branch.
    */

@@ -101,7 +101,7 @@ async function runWithRenewal(during: string, renew: () => Promise<number | Prob
     lan: {
       open: async () => ({ [Symbol.asyncDispose]: async () => undefined }),
       gather: async () => facts,
-      probe: async () => ({ isRunnerHost: false, isSettled: true }),
+      probe: async () => ({ bootId: 'boot', isRunnerHost: false, isSettled: true }),
     },
     clock: {
       now: () => NOW,

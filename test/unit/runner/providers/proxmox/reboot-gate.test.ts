@@ -89,6 +89,22 @@ test('reboots a control plane only if etcd keeps quorum, then waits for etcd to 
   )
 })
 
+test('reboot-host has the same gate', async () => {
+  await using site = await simulatedSite(HA)
+  const plan = site.firstPlan()
+  expect(failures(await site.run(plan, MAKING))).toEqual([])
+  const init = plan.steps.map(({ step }) => step).find((step) => step.kind === 'init-control-plane')!
+  const { bootId } = site.world.hosts.host('cp-1')
+  const step = { kind: 'reboot-host', target: init.target, mark: init.mark, bootId } as const
+  const reboot = { ...plan, steps: [{ ...GROWS, id: 'reboot-host/cp-1', step }] }
+  await site.world.hosts.crash('cp-3')
+  expect(failures(await site.run(reboot, undefined, impatient(site.lan)))).toEqual(['reboot-host/cp-1: etcd.quorum'])
+  expect(site.world.hosts.host('cp-1').bootId).toBe(bootId)
+  await site.world.hosts.start('cp-3')
+  expect(failures(await site.run(reboot))).toEqual([])
+  expect(site.world.hosts.host('cp-1').bootId).not.toBe(bootId)
+})
+
 test('skips the quorum check before the cluster exists', async () => {
   await using site = await simulatedSite(HA)
   const { fakeLan, changes } = hypervisor(site)
