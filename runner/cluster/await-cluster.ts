@@ -14,6 +14,7 @@ import type { ClusterLan } from '../lan/lan.ts'
 import { requestReconcile, requestRetries } from './gitops/request-reconcile.ts'
 import { readRecord } from './gitops/record.ts'
 import { markNodes, unmarkedNodes } from './node-mark.ts'
+import { dnsMove, spreadDns } from './spread-dns.ts'
 import { pending, waitFor } from '../clients/wait-for.ts'
 
 /** Covers pulling a CNI of several hundred megabytes and the engine's first sync over a slow connection. */
@@ -42,11 +43,16 @@ const REQUEST_INTERVAL_MS = 15_000
  */
 const STALLED_AFTER_MS = 120_000
 
+/** The scheduler may put a moved CoreDNS pod back, for example for lack of memory elsewhere, so a step tries only once. */
+const hasSpreadDns = new WeakSet<Step<'await-cluster'>>()
+const isSpreadDue = (step: Step<'await-cluster'>): boolean => step.spreadsDns === true && !hasSpreadDns.has(step)
+
 export const awaitCluster: Action<'await-cluster', ClusterLan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
     const { waiting, marked } = await readiness(step, lan)
-    return waiting.length === 0 && marked ? 'done' : 'needed'
+    if (waiting.length > 0 || !marked) return 'needed'
+    return isSpreadDue(step) && (await dnsMove(await lan.kube())) !== undefined ? 'needed' : 'done'
   },
   async apply(step, lan, context) {
     const kube = await lan.kube()
@@ -63,8 +69,12 @@ export const awaitCluster: Action<'await-cluster', ClusterLan> = {
       return pauses < EARLY_POLLS ? EARLY_POLL_INTERVAL_MS : POLL_INTERVAL_MS
     }
     await waitFor(lan.clock, { ...context, intervalMs }, async () => {
-      const { waiting, engine, marked } = await readiness(step, lan)
+      const { waiting, engine, marked, hasNetwork } = await readiness(step, lan)
       if (!marked) await markNodes(lan)
+      if (hasNetwork && isSpreadDue(step)) {
+        await spreadDns(lan, context)
+        hasSpreadDns.add(step)
+      }
       // Also at the end: the run does not wait for the user's manifests, which may need a CRD that has just arrived.
       const isRetryDue = (waiting.length === 0 && wasReady) || lan.clock.now() - retriedAt > REQUEST_INTERVAL_MS
       if (isRetryDue && engine !== undefined && engine.state !== 'unknown') {
@@ -114,6 +124,8 @@ async function readiness(
   readonly engine?: EngineStatus
   /** True if every existing Node of the spec's machines has Slipway's annotation. */
   readonly marked: boolean
+  /** True if the nodes and CoreDNS are ready. */
+  readonly hasNetwork: boolean
 }> {
   const kube = await lan.kube()
   const nodes = await kube.list('v1', 'Node')
@@ -128,13 +140,14 @@ async function readiness(
   const waiting = notReady.length > 0 ? notReady : await pendingCalicoNodes(step, lan)
   const dns = await kube.get({ apiVersion: 'apps/v1', kind: 'Deployment', namespace: 'kube-system', name: 'coredns' })
   const dnsPending = Number(statusOf(dns)['availableReplicas'] ?? 0) > 0 ? [] : ['CoreDNS']
+  const hasNetwork = waiting.length === 0 && dnsPending.length === 0
   const record = await readRecord(kube)
   const workloads = installedObjects(record).filter(isWorkload)
   const faults = await rolloutFaults(workloads, nodes, mayBeUnschedulable(lan, nodes), lan)
   // The user may have deleted a part of the engine that they do not need.
   const installed = faults.filter(({ reason }) => reason !== NOT_FOUND).map(describeFault)
   if (lan.engine.name === 'none' || record.get('engine.pointed') === undefined)
-    return { waiting: [...waiting, ...dnsPending, ...installed], marked }
+    return { waiting: [...waiting, ...dnsPending, ...installed], marked, hasNetwork }
   const engine = await statusWithoutApps(lan, kube)
   return {
     waiting: [
@@ -145,6 +158,7 @@ async function readiness(
     ],
     engine,
     marked,
+    hasNetwork,
   }
 }
 

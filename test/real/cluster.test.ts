@@ -115,6 +115,20 @@ describe.skipIf(missing !== undefined)(
       expect(run.match(mirrorNotes)?.join('')).toMatch(/runs as root[^]*plain HTTP[^]*allow\.mirrors/)
       expect(shape(run.replaceAll(mirrorNotes, ''))).toBe(shape(readFileSync(EXPECTED_COMMENT, 'utf8')))
       expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1', 'w-2'))
+      await site.kubectl(spec, '-n', 'kube-system', 'rollout', 'status', 'deployment/coredns', '--timeout=60s')
+      const dnsNodes = await site.kubectl(
+        spec,
+        '--namespace=kube-system',
+        'get',
+        'pods',
+        '--selector=k8s-app=kube-dns',
+        '--output=jsonpath={.items[*].spec.nodeName}',
+      )
+      expect(new Set(dnsNodes.split(' ')).size).toBe(2)
+      const restarts = '--output=jsonpath={.items[*].status.containerStatuses[0].restartCount}'
+      expect(await site.kubectl(spec, '--namespace=kube-flannel', 'get', 'pods', restarts)).toBe('0 0 0')
+      const events = await site.kubectl(spec, 'get', 'events', '-A', '--field-selector=reason=FailedCreatePodSandBox')
+      expect(events).not.toContain('subnet.env')
     })
 
     test('a second run has no steps and changes nothing', async () => {
@@ -281,7 +295,7 @@ describe.skipIf(missing !== undefined)(
           `${kubectl} apply -f - <<'EOF'\n${DIARY}EOF\n${kubectl} wait --for=condition=Ready pod/diary --timeout=100s`,
         )
         console.log(`A volume in ${((performance.now() - start) / 1_000).toFixed(0)} s`)
-        const path = await site.kubectl(spec, 'get', 'pv', '-o', 'jsonpath={.items[0].spec.hostPath.path}')
+        const path = await site.kubectl(spec, 'get', 'pv', '-o', 'jsonpath={.items[0].spec.local.path}')
         const on = await site.kubectl(spec, 'get', 'pod', 'diary', '-o', 'jsonpath={.spec.nodeName}')
         expect(path).toMatch(/^\/var\/lib\/local-path\/pvc-/)
         expect(await site.on(spec, on, `cat ${path}/today`)).toBe('dear diary')

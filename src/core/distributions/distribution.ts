@@ -62,6 +62,8 @@ export interface ClusterEnvironment {
   readonly proxyMode?: 'iptables' | 'nftables' | 'ipvs'
   /** True if the kubelets' serving certificates are known to be self-signed. */
   readonly selfSignedKubeletCertificates?: boolean
+  /** True if CoreDNS has more than one pod. */
+  readonly replicatesDns?: boolean
   /** A proxy to the API servers on every node. Pods that use it keep working while the API endpoint is down. */
   readonly localApiServer?: { readonly host: string; readonly port: number }
   /** MTU of the network between nodes, if that is not the LAN. */

@@ -1,4 +1,4 @@
-import { distributionOf } from '../distributions/index.ts'
+import { distributionOf, environmentOf } from '../distributions/index.ts'
 import { kindsWithRole, type StepId } from '../model/step.ts'
 import { isClusterLost, isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
@@ -93,8 +93,15 @@ function canResumeJoin({ machines }: PlanContext, view: MachineView): boolean {
 }
 
 /** Ends every plan that is not empty. */
-export function planAwaitCluster({ spec, machines }: PlanContext, draft: PlanDraft): void {
+export function planAwaitCluster({ spec, facts, machines }: PlanContext, draft: PlanDraft): void {
   if (draft.steps.length === 0) return
+  // Only a plan that adds a node or moves pods anyway may move one more.
+  const spreadsDns =
+    environmentOf(spec).replicatesDns === true &&
+    machines.length > 1 &&
+    draft.ids(...kindsWithRole('join'), 'drain-node', 'uncordon-node').length > 0
+  const nodes = machines.some(({ machine }) => machine.optional) ? 'every node that is not optional' : 'every node'
+  const dns = spreadsDns && facts.kubernetes !== undefined ? '; a CoreDNS pod moves if both share a node' : ''
   draft.add({
     id: `await-cluster/${spec.name}`,
     step: {
@@ -102,11 +109,10 @@ export function planAwaitCluster({ spec, machines }: PlanContext, draft: PlanDra
       cluster: spec.name,
       // An optional machine may go offline at any time.
       nodes: machines.filter(({ machine }) => !machine.optional).map(({ machine }) => machine.name),
+      ...(spreadsDns && { spreadsDns }),
     },
     after: draft.leaves,
     impact: 'nothing',
-    summary: machines.some(({ machine }) => machine.optional)
-      ? 'every node that is not optional is Ready and the cluster responds'
-      : 'every node is Ready and the cluster responds',
+    summary: `${nodes} is Ready and the cluster responds${dns}`,
   })
 }

@@ -18,6 +18,7 @@ export const kubeadm: Distribution<Kubeadm> = {
   environment: ({ proxyMode, runtime }) => ({
     proxyMode,
     selfSignedKubeletCertificates: true,
+    replicatesDns: true,
     defaultRuntimeHandler: runtime.kind === 'crio' ? 'crun' : 'runc',
     lacksNri: runtime.kind === 'containerd' && runtime.version?.startsWith('1.') === true,
   }),

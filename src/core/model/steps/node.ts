@@ -77,6 +77,8 @@ export const nodeSteps = {
   'await-cluster': defineStep<{
     readonly cluster: string
     readonly nodes: readonly string[]
+    /** Evict one CoreDNS pod if all of them run on one node, and another node can take it. */
+    readonly spreadsDns?: true
   }>({
     label: ['waiting for everything to be ready', 'everything ready'],
     seconds: 30,
