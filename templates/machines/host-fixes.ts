@@ -22,6 +22,7 @@ const HOST_FIXES = [
   { id: 'k3s-flannel-interface', description: "run Flannel on the interface that has the node's address" },
   { id: 'node-shutdown', description: 'stop the pods when the node shuts down' },
   { id: 'flannel-boot', description: 'start pods only once Flannel runs after a reboot' },
+  { id: 'k3s-vip-interface', description: 'announce the virtual IP on the interface of its subnet' },
 ] as const
 
 /** The fixes that a recipe includes. */

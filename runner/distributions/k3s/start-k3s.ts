@@ -1,6 +1,7 @@
 import { yamlDocument } from '../../../src/core/gitops/manifest.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ClusterEndpoint } from '../../../src/core/model/steps/kubeadm.ts'
+import { KUBE_VIP_IMAGE } from '../../../templates/machines/common/kube-vip.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { adminKubeconfigIn } from '../../host/admin-kubeconfig.ts'
 import { runScript } from '../../host/run-script.ts'
@@ -45,6 +46,7 @@ export async function startK3s(
       AGENT_TOKEN: tokens.agentToken ?? '',
       RESTART: restart ? 'yes' : 'no',
       RESTORING: restoring ? 'yes' : 'no',
+      KUBE_VIP: role === 'server' && lan.spec.endpoint.keptBy === 'kube-vip' ? KUBE_VIP_IMAGE : '',
     },
     failure: {
       operation: `starting K3s on ${machine}`,

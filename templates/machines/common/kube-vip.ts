@@ -2,14 +2,16 @@ import type { KubeObject } from '../../../src/core/model/component.ts'
 import type { Endpoint } from '../../../src/core/spec/cluster-spec.ts'
 
 /** Versions before 1.1 can stall in leader election (kube-vip#1377). */
-const IMAGE = 'ghcr.io/kube-vip/kube-vip:v1.2.3'
+export const KUBE_VIP_IMAGE = 'ghcr.io/kube-vip/kube-vip:v1.2.3'
 const CREDENTIALS = '/etc/kubernetes/admin.conf'
+const SETTINGS = '/etc/kube-vip/node.yaml'
 const NAMESPACE = 'kube-system'
 
 /**
- * The pod spec for both the static pod and the DaemonSet. `kubeconfig` is the path of an admin kubeconfig on the node.
+ * The pod spec for both the static pod and the DaemonSet. `kubeconfig` is the path of an admin kubeconfig on the node,
+ * and `settings` that of a configuration file there, which may be missing or empty.
  */
-function podSpec({ host, port }: Endpoint, kubeconfig: string): object {
+function podSpec({ host, port }: Endpoint, kubeconfig: string, settings?: string): object {
   const env: Readonly<Record<string, string>> = {
     address: host,
     port: String(port),
@@ -34,15 +36,21 @@ function podSpec({ host, port }: Endpoint, kubeconfig: string): object {
     containers: [
       {
         name: 'kube-vip',
-        image: IMAGE,
+        image: KUBE_VIP_IMAGE,
         imagePullPolicy: 'IfNotPresent',
-        args: ['manager'],
+        args: ['manager', ...(settings === undefined ? [] : [`--config-file=${SETTINGS}`])],
         env: Object.entries(env).map(([name, value]) => ({ name, value })),
         securityContext: { capabilities: { add: ['NET_ADMIN', 'NET_RAW'], drop: ['ALL'] } },
-        volumeMounts: [{ name: 'kubeconfig', mountPath: CREDENTIALS, readOnly: true }],
+        volumeMounts: [
+          { name: 'kubeconfig', mountPath: CREDENTIALS, readOnly: true },
+          ...(settings === undefined ? [] : [{ name: 'settings', mountPath: SETTINGS, readOnly: true }]),
+        ],
       },
     ],
-    volumes: [{ name: 'kubeconfig', hostPath: { path: kubeconfig, type: 'File' } }],
+    volumes: [
+      { name: 'kubeconfig', hostPath: { path: kubeconfig, type: 'File' } },
+      ...(settings === undefined ? [] : [{ name: 'settings', hostPath: { path: settings, type: 'FileOrCreate' } }]),
+    ],
   }
 }
 
@@ -65,7 +73,7 @@ export function kubeVipPod(endpoint: Endpoint): KubeObject {
  * not work until Cilium is installed.
  * @see https://kube-vip.io/docs/usage/k3s/
  */
-export function kubeVipDaemonSet(endpoint: Endpoint): KubeObject {
+export function kubeVipDaemonSet(endpoint: Endpoint, settings: string | undefined): KubeObject {
   const labels = { 'app.kubernetes.io/name': 'kube-vip' }
   return {
     apiVersion: 'apps/v1',
@@ -76,7 +84,7 @@ export function kubeVipDaemonSet(endpoint: Endpoint): KubeObject {
       template: {
         metadata: { labels },
         spec: {
-          ...podSpec(endpoint, '/etc/rancher/k3s/k3s.yaml'),
+          ...podSpec(endpoint, '/etc/rancher/k3s/k3s.yaml', settings),
           nodeSelector: { 'node-role.kubernetes.io/control-plane': 'true' },
           tolerations: [
             { effect: 'NoSchedule', operator: 'Exists' },

@@ -22,7 +22,7 @@ import { k3sFirewall } from './firewall.ts'
 import { findsFlannelInterface, flannelInterfaceScript } from './flannel-interface.ts'
 import { k3sUnit, tailnetDropIn } from './unit.ts'
 import { modules, SYSCTLS } from '../common/kernel.ts'
-import { kubeVipDaemonSet } from '../common/kube-vip.ts'
+import { kubeVipFiles } from './kube-vip.ts'
 import { kubeletConfiguration, shutdownSettings } from '../common/kubelet-configuration.ts'
 import { osPackages } from '../common/packages.ts'
 import { podDnsFiles, podResolvConf } from '../common/pod-dns.ts'
@@ -162,17 +162,7 @@ function files(spec: BuiltSpec, kubernetes: K3s, machine: Machine, fixes: HostFi
     ...(registries === undefined
       ? []
       : [{ path: `${CONFIG_DIRECTORY}/registries.yaml`, mode: '0600', content: registries, restarts: [unit] }]),
-    ...(server && spec.endpoint.keptBy === 'kube-vip'
-      ? [
-          {
-            // K3s applies the manifests in this directory, and reapplies them when they change.
-            path: '/var/lib/rancher/k3s/server/manifests/slipway-kube-vip.yaml',
-            mode: '0600',
-            content: manifest([kubeVipDaemonSet(spec.endpoint)]),
-            restarts: [],
-          },
-        ]
-      : []),
+    ...(server ? kubeVipFiles(spec, unit, fixes) : []),
     ...(tailnet === undefined
       ? []
       : [

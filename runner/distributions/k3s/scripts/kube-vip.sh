@@ -3,9 +3,22 @@
 # On a server, call `note_kubeconfig` before K3s restarts and `refresh_kube_vip` when it is ready again. The marker
 # kube-vip-kubeconfig holds the digest of the kubeconfig that kube-vip may still be using, so the next run can finish an
 # interrupted one. The wait is six minutes, because the kubelet may delay a container restart by five. Requires `fail`.
+# The digest also covers the file that names kube-vip's interface, which a start of K3s rewrites.
 
-kubeconfig_digest() { sha256sum /etc/rancher/k3s/k3s.yaml 2>/dev/null | cut -d' ' -f1; }
+kubeconfig_digest() { cat /etc/rancher/k3s/k3s.yaml /run/slipway-kube-vip.yaml 2>/dev/null | sha256sum | cut -d' ' -f1; }
 kube_vip_container() { k3s crictl ps -q --name '^kube-vip$' --state Running; }
+# await_kube_vip IMAGE: waits five minutes for a container that is still running five seconds later.
+await_kube_vip() {
+  for _ in $(seq 150); do
+    seen=$(kube_vip_container)
+    if [ -n "$seen" ]; then
+      sleep 5
+      if [ "$(kube_vip_container)" = "$seen" ]; then return 0; fi
+    fi
+    sleep 2
+  done
+  fail "kube-vip does not stay up; check that this host can pull $1, and the pod's log in /var/log/pods"
+}
 note_kubeconfig() {
   [ -e /var/lib/slipway/kube-vip-kubeconfig ] || kubeconfig_digest > /var/lib/slipway/kube-vip-kubeconfig || fail "writing /var/lib/slipway/kube-vip-kubeconfig"
 }

@@ -4,13 +4,14 @@
 # different one locks agents out, and its cred/passwd no longer matches the datastore (rancher/rke2#5785).
 # Parameters: FENCE, MARK, ROLE (`server` or `agent`), CNI, CONFIG, TOKEN, AGENT_TOKEN and NODE_INTERFACE (both may
 # be empty), RESTART (`yes` to restart although nothing changed), RESTORING (`yes` during a restore, whose marker then
-# stays).
+# stays), KUBE_VIP (its image, or empty on an agent and without kube-vip).
 
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 source ./guard.sh
 source ../../../host/scripts/node-address.sh
 source ./restart.sh
+source ./kube-vip.sh
 source ./claim-host.sh
 [ "$RESTORING" = yes ] || rm -f /var/lib/slipway/restoring || fail "removing /var/lib/slipway/restoring"
 if [ "$ROLE" = server ]; then unit=k3s.service; else unit=k3s-agent.service; fi
@@ -49,6 +50,8 @@ is_up() {
   if [ "$ROLE" = server ]; then k3s kubectl get --raw /readyz >/dev/null 2>&1; else [ -e /var/lib/rancher/k3s/agent/client-kubelet.crt ]; fi
 }
 await_k3s
+# Without kube-vip, the first server is unreachable at the endpoint, and a later one cannot take the address over.
+if [ -n "$KUBE_VIP" ]; then await_kube_vip "$KUBE_VIP"; fi
 date -u +%FT%TZ > /var/lib/slipway/joined || fail "writing /var/lib/slipway/joined"
 rm -f /var/lib/slipway/making
 if [ "$ROLE" = server ]; then echo slipway-admin-conf-begin; cat /etc/rancher/k3s/k3s.yaml; fi
