@@ -4,6 +4,7 @@ import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import type { ClusterLan } from '../../lan/lan.ts'
 import { CNI_DAEMON_SETS, cniVersion } from '../cni-version.ts'
+import { withCiliumCompatibility } from './cilium-compatibility.ts'
 import { applyEngineCredentials } from './engine-credentials.ts'
 import { installComponent } from './install.ts'
 import { mayBeUnschedulable, pendingRollout, rolloutFaults, workloadsAmong } from './installed-workloads.ts'
@@ -26,7 +27,8 @@ export const applyComponent: Action<'apply-component', ClusterLan> = {
     await claimInstallation(lan, kube)
     const key = `component.${step.component.name}`
     if ((await readRecord(kube)).has(key)) await writeRecord(kube, { [key]: CHANGING })
-    const { component } = step
+    const isCilium = step.component.name === 'cilium' && lan.spec.network?.cni.kind === 'cilium'
+    const component = isCilium ? await withCiliumCompatibility(step.component, kube) : step.component
     const objects = await installComponent(component, step, lan, context)
     // The operator's pod mounts the age identity, and does not start without it.
     if (component.secrets.includes(SOPS_OPERATOR.secret))

@@ -38,8 +38,9 @@ function site(nodes: readonly KubeObject[], live: readonly KubeObject[], { optio
     clock: cluster.clock,
   } as unknown as Lan
   const context = { progress: () => undefined, signal: new AbortController().signal, deadline: 10_000 }
-  const apply = (component = { name: cni, namespace: 'apps', secrets: [] } as unknown as Component) =>
-    applyComponent.apply({ component, componentDigest: 'new' } as Step<'apply-component'>, lan, context)
+  const apply = (
+    component = { name: cni, namespace: 'apps', secrets: [], source: { from: 'objects' } } as unknown as Component,
+  ) => applyComponent.apply({ component, componentDigest: 'new' } as Step<'apply-component'>, lan, context)
   const finalCheck = () => awaitCluster.check({ kind: 'await-cluster', cluster: 'home', nodes: ['w-1'] }, lan, context)
   return { ...cluster, apply, finalCheck }
 }
