@@ -94,10 +94,18 @@ function renderShared({ components, machines }: ClusterSpec): readonly Component
     return [{ ...directory, machines: withDisk.map(({ name }) => name) }]
   })
   if (directories.length === 0) return []
-  return [engineObjects({ name: 'local-path', namespace: NAMESPACE, version: VERSION, objects: objects(directories) })]
+  return [
+    engineObjects({
+      name: 'local-path',
+      namespace: NAMESPACE,
+      version: VERSION,
+      objects: objects(directories, components['local-path']?.class),
+    }),
+  ]
 }
 
-function objects(directories: readonly Directory[]): readonly KubeObject[] {
+/** @param durableClass - Gets `local` volumes. Velero skips host paths, and the kubelet recreates a lost one empty. */
+function objects(directories: readonly Directory[], durableClass: string | undefined): readonly KubeObject[] {
   const labels = { 'app.kubernetes.io/name': NAME }
   const metadata = { name: NAME, namespace: NAMESPACE }
   const subjects = [{ kind: 'ServiceAccount', ...metadata }]
@@ -184,6 +192,7 @@ function objects(directories: readonly Directory[]): readonly KubeObject[] {
         provisioner: PROVISIONER,
         default: directory.default,
         parameters: { nodePath: directory.path },
+        annotations: directory.class === durableClass ? { defaultVolumeType: 'local' } : {},
       }),
       ...(directory.machines === undefined
         ? {}

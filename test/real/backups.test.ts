@@ -194,7 +194,7 @@ git add --all && git commit --quiet --message keys && git push --quiet origin ke
     const path = await cluster.kubectl(
       'get',
       'pv',
-      '-o=jsonpath={.items[?(@.spec.claimRef.name=="postgresql-1")].spec.hostPath.path}',
+      '-o=jsonpath={.items[?(@.spec.claimRef.name=="postgresql-1")].spec.local.path}',
     )
     expect(path).toMatch(/^\/\S+_postgresql-1$/)
     await cluster.site.on(spec, 'cp-1', `mv '${path}' '${path}.lost'`)

@@ -129,7 +129,7 @@ describe.skipIf(missing !== undefined)(
     const volumeOf = (app: App, name: string = CLAIMS[app]): Promise<string> =>
       onNode(`kubectl -n ${app} get pvc ${name} -o 'jsonpath={.spec.volumeName}'`)
     const directoryOf = (volume: string | undefined): Promise<string> =>
-      onNode(`kubectl get pv ${volume} -o 'jsonpath={.spec.hostPath.path}'`)
+      onNode(`kubectl get pv ${volume} -o 'jsonpath={.spec.local.path}'`)
     const released = async (): Promise<readonly ReleasedVolume[]> =>
       (JSON.parse(await checkout.run('slipway volumes list home --json 2>/dev/null')) as { released: ReleasedVolume[] })
         .released

@@ -5,6 +5,7 @@ interface ClassSettings {
   readonly provisioner: string
   readonly default: boolean
   readonly reclaim?: 'Delete' | 'Retain'
+  readonly annotations?: Readonly<Record<string, string>>
   readonly parameters: Readonly<Record<string, string>>
 }
 
@@ -14,6 +15,7 @@ export function storageClass({
   provisioner,
   reclaim = 'Delete',
   parameters,
+  annotations,
   default: isDefault,
 }: ClassSettings): KubeObject {
   return {
@@ -21,7 +23,7 @@ export function storageClass({
     kind: 'StorageClass',
     metadata: {
       name,
-      annotations: { 'storageclass.kubernetes.io/is-default-class': String(isDefault) },
+      annotations: { 'storageclass.kubernetes.io/is-default-class': String(isDefault), ...annotations },
     },
     provisioner,
     reclaimPolicy: reclaim,

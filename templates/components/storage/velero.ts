@@ -120,11 +120,11 @@ export function veleroAdvisories(spec: ClusterSpec): readonly Advisory[] {
   const { authentik, jupyterhub, longhorn, postgresql, 'local-path': localPath } = spec.components
   const home = jupyterhub?.home
   const advisories: Advisory[] = []
-  // The class that K3s bundles creates `local` volumes, which Velero does back up.
+  // New volumes are `local`, as those of the class that K3s bundles have always been.
   if (localPath !== undefined)
     advisories.push({
-      what: `Velero cannot back up volumes of the class ${localPath.class}, because they are host paths`,
-      remedy: 'Give a new claim the annotation `volumeType: local`, or keep data that needs a backup in another class',
+      what: `Velero skips volumes of the class ${localPath.class} that earlier releases of Slipway created, because they are host paths`,
+      remedy: 'If `kubectl get pv -o yaml` shows `hostPath` for a volume, copy its data to a new claim',
     })
   if (home !== undefined && !(usesSnapshots(spec) && home.class === longhorn?.class))
     advisories.push({
