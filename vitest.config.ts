@@ -24,7 +24,7 @@ const simulated = {
   expect: { poll: { timeout: POLL_TIMEOUT_MS } },
 }
 
-/** One project per test tier; see CONTRIBUTING.md. */
+/** One project per test tier, and one for the README's picture; see CONTRIBUTING.md. */
 export default defineConfig({
   test: {
     // Tests often wait for simulated machines, so three workers keep two CPUs busy.
@@ -40,6 +40,7 @@ export default defineConfig({
         },
       },
       { test: { ...simulated, name: 'integration', include: ['test/integration/**/*.test.ts'] } },
+      { test: { ...simulated, name: 'picture', include: ['test/integration/gitea/readme-picture.ts'] } },
       {
         test: {
           name: 'real',

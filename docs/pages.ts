@@ -1,4 +1,3 @@
-import { readmePages } from './readme-example.ts'
 import { renovatePreset } from './renovate-preset.ts'
 import { runnerPages } from './runner-page.ts'
 import { cliPages } from './cli-page.ts'
@@ -7,12 +6,5 @@ import { stepsPages } from './steps-page.ts'
 
 /** All generated files, keyed by their path from the repository root. */
 export function generatedPages(): ReadonlyMap<string, string> {
-  return new Map([
-    ...specPages(),
-    ...stepsPages(),
-    ...runnerPages(),
-    ...readmePages(),
-    ...cliPages(),
-    ...renovatePreset(),
-  ])
+  return new Map([...specPages(), ...stepsPages(), ...runnerPages(), ...cliPages(), ...renovatePreset()])
 }

@@ -4,6 +4,7 @@ import type { ForgeFault, SimCheck, SimComment, SimPullRequest, SimRepo } from '
 import { type GiteaConfig, giteaForge } from '../../../src/forge/gitea/index.ts'
 import { ensureGiteaWebhook } from '../../../src/forge/gitea/setup.ts'
 import type { Forge } from '../../../src/ports/forge.ts'
+import type { SiteForge } from '../../e2e/environment.ts'
 import type { ForgeDriver } from '../../support/forge-driver.ts'
 import {
   BOT_SCOPES,
@@ -222,5 +223,16 @@ function pullOf(repo: string, pull: Pull): SimPullRequest {
     baseBranch: pull.base.label,
     mergeCommit: pull.merge_commit_sha ?? undefined,
     htmlUrl: pull.html_url,
+  }
+}
+
+/** Real Gitea as the forge of an end-to-end environment. */
+export async function realGitea(): Promise<SiteForge<GiteaDriver>> {
+  const forge = await giteaDriver()
+  const secrets = { 'forge token': forge.bot.token }
+  return {
+    forge,
+    pollMs: 500,
+    connect: async () => ({ settings: forge.settings, secrets, webhookSecret: WEBHOOK_SECRET }),
   }
 }

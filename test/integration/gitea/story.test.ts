@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { SimPullRequest } from '../../../sim/forge.ts'
-import { FILE, REPOSITORY, serveInProcess, type SiteForge, siteOnForge } from '../../e2e/environment.ts'
+import { FILE, REPOSITORY, serveInProcess, siteOnForge } from '../../e2e/environment.ts'
 import { upMode } from '../../support/up-mode.ts'
 import { useWorkerd } from '../worker/workerd.ts'
-import { type GiteaDriver, giteaDriver, WEBHOOK_SECRET } from './driver.ts'
+import { realGitea } from './driver.ts'
 
 // The forge is real, and the runner and the simulated Flux fetch from its SSH server. The machines are simulated.
 
@@ -15,16 +15,6 @@ spec:
 `
 
 const startWorkerd = useWorkerd()
-
-async function realGitea(): Promise<SiteForge<GiteaDriver>> {
-  const forge = await giteaDriver()
-  const secrets = { 'forge token': forge.bot.token }
-  return {
-    forge,
-    pollMs: 500,
-    connect: async () => ({ settings: forge.settings, secrets, webhookSecret: WEBHOOK_SECRET }),
-  }
-}
 
 const options = { allow: { destroys: 1, impact: 'data-loss' } }
 
