@@ -57,7 +57,10 @@ test.skipIf(missing !== undefined)(
     expect(await inDatabase('get cronjobs')).not.toContain('drill')
     const before = await podLives(cluster)
     console.log(before.join('\n'))
-    const expectSamePods = async () => expect(await podLives(cluster)).toEqual(expect.arrayContaining([...before]))
+    const lostPods = async (): Promise<readonly string[]> => {
+      const now = await podLives(cluster)
+      return before.filter((pod) => !now.includes(pod))
+    }
 
     await site.switchRelease(checkoutCommand(CURRENT))
     expect(await site.stepsLeft(spec(1))).toEqual([])
@@ -78,10 +81,10 @@ git add --all && git commit --quiet --message bundle && git push --quiet origin 
       CLUSTER_SECONDS,
     )
     expect(await inDatabase('get cronjobs')).toContain('postgresql-drill')
-    await expectSamePods()
+    expect(await lostPods()).toEqual([])
 
-    // The first run of the new runner must leave the existing nodes alone too.
+    // The first run of the new runner may move one CoreDNS pod, as the changelog says.
     expect(await cluster.apply(spec(2))).toContain('3 nodes')
-    await expectSamePods()
+    expect((await lostPods()).join('\n')).toMatch(/^(coredns-.*)?$/)
   },
 )
