@@ -123,11 +123,16 @@ export async function appClient(
   let hasRollouts = true
 
   return {
-    async poll({ watches, config, ...request }) {
-      // An app of an earlier release rejects the fields that it does not know, and works without them.
-      const variants = [watches && { ...request, config, watches }, config && { ...request, config }].filter(
-        (one) => one !== undefined,
-      )
+    async poll(current) {
+      const { watches, config, maintenance, ...basic } = current
+      // An app of an earlier release rejects the fields that it does not know, and works without them. It cannot pause
+      // one cluster, so the runner takes no job at all.
+      const request = { ...basic, idle: basic.idle && maintenance === undefined }
+      const variants = [
+        maintenance && current,
+        watches && { ...request, config, watches },
+        config && { ...request, config },
+      ].filter((one) => one !== undefined)
       for (const variant of variants) {
         const response = await call('/runner/v1/poll', variant, PollResponse).catch((error: unknown) => {
           if (!isProblem(error, 'wire.malformed')) throw error

@@ -37,7 +37,8 @@ import { acceptRotation, verifyRotationRequest } from './verification/accept-rot
 import { uploadFacts } from './upload-facts.ts'
 import { wireProblem } from './wire-event.ts'
 import { emergencyStop, watchEmergencyStop } from '../state/emergency-stop.ts'
-import { executePlan } from '../workflows/apply/execute-plan.ts'
+import { clustersInMaintenance, isInMaintenance, watchMaintenance } from '../state/maintenance.ts'
+import { executePlan, type Execution } from '../workflows/apply/execute-plan.ts'
 import type { LanAccess } from '../workflows/lan-access.ts'
 import type { StoredCluster } from '../workflows/volumes.ts'
 import { updateTimer } from './unattended/timer.ts'
@@ -81,7 +82,7 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
   let agent: Agent<Lan> = { ...runner, mirror: runner.mirror ?? openMirrors(runner.identity, runner.keys) }
   const { client, clock, log } = agent
   const backups = backupTimer({
-    clusters: () => appliedClusters(agent),
+    clusters: async () => (await appliedClusters(agent)).filter(({ spec }) => !isInMaintenance(agent.keys, spec.name)),
     newest: ({ repository, spec }) => agent.lan.newestBackup(repository, spec.name),
     backUp: (cluster, stop) => backUp(agent, cluster, AbortSignal.any([stop, signal])),
     clock,
@@ -111,6 +112,7 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
           })
       if (signal.aborted) break
       const stopped = isStopped()
+      const maintenance = [...clustersInMaintenance(agent.keys)]
       const response = await client.poll({
         wire: WIRE,
         version: agent.version,
@@ -120,6 +122,7 @@ export async function runnerLoop<Lan>(runner: RunnerDependencies<Lan>, signal: A
         clusters: agent.config.clusters,
         ...(runner.reload && { config: reportedConfig(agent, configError) }),
         ...(runner.rollouts && { watches: true }),
+        ...(maintenance.length > 0 && { maintenance }),
       })
       runner.rollouts?.polled(response.rollouts)
       previews.polled(stopped || response.job !== undefined ? undefined : response.preview)
@@ -182,6 +185,7 @@ async function gatherWithHealth<Lan>(agent: Agent<Lan>, spec: ClusterSpec, lan: 
 async function uploadRequestedFacts<Lan>(agent: Agent<Lan>, clusters: readonly StoredCluster[]): Promise<void> {
   const wanted = [...clusters, ...(agent.outdatedFacts?.() ?? [])]
   for (const requested of new Map(wanted.map((one) => [`${one.repository}/${one.cluster}`, one])).values()) {
+    if (isInMaintenance(agent.keys, requested.cluster)) continue
     try {
       const mirror = agent.mirror(requested.repository)
       const tip = await mirror.fetch()
@@ -199,7 +203,9 @@ async function uploadRequestedFacts<Lan>(agent: Agent<Lan>, clusters: readonly S
         fence: 0,
         registerDeployKey: noRegistration,
       })
-      await uploadFacts(agent, requested.repository, await gatherWithHealth(agent, spec, lan))
+      const facts = await gatherWithHealth(agent, spec, lan)
+      // Machines that maintenance has stopped in the meantime would look like drift.
+      if (!isInMaintenance(agent.keys, spec.name)) await uploadFacts(agent, requested.repository, facts)
     } catch (error) {
       agent.log.warn(`cannot gather facts for ${requested.cluster}`, { error: redact(String(error)) })
     }
@@ -222,9 +228,10 @@ async function performJob<Lan>(agent: Agent<Lan>, signed: SignedJob, signal: Abo
   })
   // The app may send a job even though this runner reported that it takes none.
   using stop = watchEmergencyStop(keys)
-  // On shutdown, or when the app was unreachable for too long, the job is left in the running state. The next runner to
-  // poll receives it and resumes it.
-  const abandoned = AbortSignal.any([signal, report.expired])
+  using maintenance = watchMaintenance(keys, request.cluster)
+  // On shutdown, in maintenance, or when the app was unreachable for too long, the job is left in the running state. The
+  // next runner to poll receives it and resumes it.
+  const abandoned = AbortSignal.any([signal, report.expired, maintenance.begun])
   const events: Reporter = {
     ...report,
     emit: (event) => {
@@ -244,15 +251,18 @@ async function performJob<Lan>(agent: Agent<Lan>, signed: SignedJob, signal: Abo
       now: clock.now(),
     })
     stop.signal.throwIfAborted()
-    await performAccepted(agent, job, events, AbortSignal.any([report.signal, stop.signal, abandoned]), abandoned)
+    const aborted = AbortSignal.any([report.signal, stop.signal, signal, report.expired, maintenance.overdue])
+    await performAccepted(agent, job, events, { signal: aborted, maintenance, abandoned })
   } catch (error) {
-    if (abandoned.aborted && error === abandoned.reason) return
+    if ((abandoned.aborted && error === abandoned.reason) || isInMaintenance(keys, request.cluster)) return
     const problem = asProblem(agent, 'job failed', error, 'The job can be tried again.')
     events.emit({ kind: 'refused', problem: problem.toJSON() })
     events.emit({ kind: 'finished', outcome: 'stopped', notes: [] })
   } finally {
     if (signal.aborted)
       agent.log.info('shutting down during a job; it will resume at the next start', { job: request.id })
+    else if (maintenance.begun.aborted)
+      agent.log.info(`${request.cluster} is in maintenance; the job will resume afterwards`, { job: request.id })
     else if (abandoned.aborted)
       agent.log.warn('the app is unreachable; the job will resume when it is back', { job: request.id })
     await report.close()
@@ -311,11 +321,10 @@ async function performAccepted<Lan>(
   agent: Agent<Lan>,
   job: AcceptedJob,
   events: Reporter,
-  signal: AbortSignal,
-  abandoned: AbortSignal,
+  signals: Required<Pick<Execution<Lan>, 'signal' | 'maintenance' | 'abandoned'>>,
 ): Promise<void> {
   const { request, spec, fence } = job
-  using _ = await awaitJobLock(agent, spec.name, signal)
+  using _ = await awaitJobLock(agent, spec.name, signals.abandoned)
   await using lan = await agent.lan.open({
     repository: request.repository,
     spec,
@@ -344,8 +353,7 @@ async function performAccepted<Lan>(
     journal: agent.journal,
     clock: agent.clock,
     emit: (event) => events.emit(event),
-    signal,
-    abandoned,
+    ...signals,
     ...optionalMachines(spec, observed),
     async refreshFacts() {
       const facts = await agent.lan.gather(spec, lan)
@@ -365,8 +373,9 @@ function unappliedNotes(spec: ClusterSpec, plan: Plan, facts: Facts): readonly s
   ]
 }
 
-function tryUpload<Lan>(agent: Agent<Lan>, repository: string, facts: Facts): Promise<void> {
-  return uploadFacts(agent, repository, facts).catch((error: unknown) =>
+async function tryUpload<Lan>(agent: Agent<Lan>, repository: string, facts: Facts): Promise<void> {
+  if (isInMaintenance(agent.keys, facts.cluster)) return
+  await uploadFacts(agent, repository, facts).catch((error: unknown) =>
     agent.log.warn('cannot upload facts', { error: redact(String(error)) }),
   )
 }

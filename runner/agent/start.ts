@@ -7,6 +7,7 @@ import { readRunnerConfig } from '../config.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import { readIdentity, type RunnerIdentity, SIGNING_KEY_FILE } from '../state/identity.ts'
 import { fileKeystore, type Keystore } from '../state/keystore.ts'
+import { isInMaintenance } from '../state/maintenance.ts'
 import type { ClusterLan } from '../lan/lan.ts'
 import { noRegistration, runnerLoop } from './loop.ts'
 import { holderText, lockFile } from '../state/process-lock.ts'
@@ -84,6 +85,7 @@ export async function runAgent(
     config: async () => (await reload()).config,
     open: (current, repository, spec) =>
       lanAccess(current, keys).open({ repository, spec, fence: 0, registerDeployKey: noRegistration }),
+    isInMaintenance: (cluster) => isInMaintenance(keys, cluster),
     clock: systemClock,
     log,
   })

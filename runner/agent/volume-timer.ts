@@ -5,6 +5,7 @@ import { redact } from '../../src/secrets/redact.ts'
 import { clustersIn } from '../state/backup-directory.ts'
 import type { FactsArchive } from '../state/facts-archive.ts'
 import type { Keystore } from '../state/keystore.ts'
+import { isInMaintenance } from '../state/maintenance.ts'
 import { LOCAL_REPOSITORY } from '../state/stored-clusters.ts'
 import { isListed, openKube, type StoredCluster, volumeMaintenance } from '../workflows/volumes.ts'
 import type { ConfigState } from './config-watcher.ts'
@@ -51,7 +52,10 @@ export function startVolumeTimer(runner: TimerDependencies): VolumeTimer {
         facts === undefined ? (known?.released.length ?? 0) > 0 : canonical(facts) !== canonical(known ?? null)
       if (differs) outdated.set(key, stored)
     } catch (error) {
-      if (!stop.signal.aborted) await reportFailure(context, error)
+      // An outage is expected in maintenance. Like any other, it delays the next purge.
+      if (isInMaintenance(current.keys, cluster))
+        Object.assign(memory, { lastFailureAt: clock.now(), failing: undefined })
+      else if (!stop.signal.aborted) await reportFailure(context, error)
     }
   }
   const running = (async () => {

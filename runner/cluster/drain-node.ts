@@ -103,7 +103,7 @@ function metadataOf({ metadata }: KubeObject): KubeObject['metadata'] & PodMetad
   return metadata
 }
 
-function isCordoned(node: KubeObject): boolean {
+export function isCordoned(node: KubeObject): boolean {
   const spec = node['spec']
   return isRecord(spec) && spec['unschedulable'] === true
 }

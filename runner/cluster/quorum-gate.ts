@@ -9,6 +9,11 @@ const POLL_INTERVAL_MS = 3_000
  */
 export const QUORUM_TIMEOUT_MS = 2 * 60_000
 
+/** The LAN without these machines, so that no query waits for one that is off. */
+export function withoutMachines(lan: Lan, names: readonly string[]): Lan {
+  return { ...lan, spec: { ...lan.spec, machines: lan.spec.machines.filter(({ name }) => !names.includes(name)) } }
+}
+
 /** How to query a cluster's etcd, and what to report if it stays unhealthy. */
 interface QuorumGate<State> {
   /** Throws Problem `etcd.silent` if no member responds. */

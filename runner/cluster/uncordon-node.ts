@@ -1,6 +1,7 @@
 import { isRecord } from '../../src/core/base/records.ts'
 import { conditionOf, statusOf } from '../../src/core/model/conditions.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
+import type { KubeApi } from '../clients/kube-api.ts'
 import type { Action } from '../executor/action.ts'
 import type { Lan } from '../lan/lan.ts'
 import { DRAINED_ANNOTATION } from './node-mark.ts'
@@ -21,10 +22,10 @@ export const uncordonNode: Action<'uncordon-node', Lan> = {
   async apply(step, lan, context) {
     const kube = await lan.kube()
     const ref = { apiVersion: 'v1', kind: 'Node', name: step.node }
-    const node = await waitFor(lan.clock, context, async () => {
+    await waitFor(lan.clock, context, async () => {
       const live = await kube.get(ref)
       const waiting = unmetConditions(live, step.kubernetesVersion).join(' and ')
-      if (waiting === '') return live
+      if (waiting === '') return undefined
       return pending(`waiting for ${waiting}`, {
         code: 'kube.node-not-back',
         what: `${step.node} did not come back: still waiting for ${waiting}`,
@@ -33,10 +34,15 @@ export const uncordonNode: Action<'uncordon-node', Lan> = {
         next: 'apply',
       })
     })
-    // A node that the user cordoned stays cordoned.
-    if (node?.metadata.annotations?.[DRAINED_ANNOTATION] === undefined) return
-    await kube.patch(ref, { metadata: { annotations: { [DRAINED_ANNOTATION]: null } }, spec: { unschedulable: null } })
+    await uncordon(kube, step.node)
   },
+}
+
+/** Uncordons a node that Slipway drained. One that the user cordoned stays cordoned. */
+export async function uncordon(kube: KubeApi, name: string): Promise<void> {
+  const ref = { apiVersion: 'v1', kind: 'Node', name }
+  if ((await kube.get(ref))?.metadata.annotations?.[DRAINED_ANNOTATION] === undefined) return
+  await kube.patch(ref, { metadata: { annotations: { [DRAINED_ANNOTATION]: null } }, spec: { unschedulable: null } })
 }
 
 function unmetConditions(node: KubeObject | undefined, version: string): readonly string[] {

@@ -4,6 +4,7 @@ import type { RunEventBody } from '../../src/core/model/run-event.ts'
 import type { PlannedStep, StepId, StepKind } from '../../src/core/model/step.ts'
 import { redact, redactStart } from '../../src/secrets/redact.ts'
 import type { Clock } from '../../src/ports/clock.ts'
+import type { MaintenanceWatch } from '../state/maintenance.ts'
 import type { Action, ActionContext, Actions } from './action.ts'
 import type { Gate } from './gate.ts'
 import type { Journal } from './journal.ts'
@@ -50,6 +51,8 @@ export interface RunInput<Lan> {
   readonly emit: (event: RunEventBody) => void
   /** Aborted on a cancellation, a lost lease or an emergency stop. No step starts afterwards, and waits end. */
   readonly signal: AbortSignal
+  /** No step starts once maintenance has begun, but running steps go on. */
+  readonly maintenance?: Pick<MaintenanceWatch, 'begun' | 'hasBegun'>
   /** Names of machines that may be offline without stopping the run. */
   readonly optional?: ReadonlySet<string>
   /** The optional machines that are offline when the run starts. */
@@ -79,6 +82,7 @@ export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
   /** A bug or a journal failure. Nothing can be guaranteed after it, so the run ends with this error. */
   let fatal: { readonly error: unknown } | undefined
 
+  const isEnding = (): boolean => input.signal.aborted || input.maintenance?.hasBegun() === true
   const start = (planned: PlannedStep): void => {
     waiting.delete(planned.id)
     for (const resource of planned.uses) inUse.set(resource, (inUse.get(resource) ?? 0) + 1)
@@ -102,7 +106,7 @@ export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
   }
 
   for (;;) {
-    if (failed.length === 0 && fatal === undefined && !input.signal.aborted) {
+    if (failed.length === 0 && fatal === undefined && !isEnding()) {
       for (const planned of waiting.values()) {
         if (planned.machine === undefined || !away.has(planned.machine)) continue
         waiting.delete(planned.id)
@@ -123,7 +127,7 @@ export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
   }
   if (fatal !== undefined) throw fatal.error
   if (failed.length > 0) return { outcome: 'stopped', failed }
-  if (input.signal.aborted && waiting.size > 0) return { outcome: 'cancelled' }
+  if (isEnding() && waiting.size > 0) return { outcome: 'cancelled' }
   if (waiting.size > 0)
     throw new Error(`the plan has unmet dependencies: ${[...waiting.keys()].join(', ')} can never start`)
   return { outcome: 'succeeded' }

@@ -67,7 +67,7 @@ async function heartbeat(node: string, lan: Lan): Promise<unknown> {
   }
 }
 
-async function leaseRenewTime(node: string, kube: KubeApi): Promise<unknown> {
+export async function leaseRenewTime(node: string, kube: KubeApi): Promise<unknown> {
   const lease = await kube.get({
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',

@@ -3,7 +3,7 @@ import type { Finding } from '../../src/core/health/finding.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { RunnerConfig } from '../config.ts'
-import type { Actions } from '../executor/action.ts'
+import type { ActionContext, Actions } from '../executor/action.ts'
 
 /** Everything the runner does differently depending on where a machine comes from. */
 export interface Provider<Lan> {
@@ -28,6 +28,11 @@ export interface Provider<Lan> {
   expectedMacAddress(step: Step<'await-host'>, lan: Lan): Promise<string | undefined>
   /** True if the provider created the machine, and did not authorize this runner's SSH key on it. */
   wasCreatedForAnotherKey(machine: Machine, lan: Lan): Promise<boolean>
+  /**
+   * The power switch of a machine, or `undefined` if the provider has none for it.
+   * @throws Problem if the machine lacks this cluster's ownership marker.
+   */
+  power(machine: Machine, lan: Lan): Promise<Power | undefined>
   /** What the user should check when a machine does not accept SSH connections. */
   readonly unreachableRemedy: string
 }
@@ -42,6 +47,15 @@ export interface Inventory {
   readonly facts: ProviderFacts
   /** Combines the provider's view of a machine with its host facts. `undefined` means that its state is unknown. */
   machineFacts(name: string, host: HostFacts | undefined): MachineFacts | undefined
+}
+
+export interface Power {
+  /** The hypervisor that the machine is on now. */
+  readonly node: string
+  readonly isRunning: boolean
+  start(context: ActionContext): Promise<void>
+  /** Waits until the guest has shut down. A slow guest keeps its power, because it may still be writing. */
+  shutDown(context: ActionContext): Promise<void>
 }
 
 export interface OwnerMarkers {

@@ -1,5 +1,5 @@
-// Keeps `slipway detach` apart from jobs, rotations and local runs, which share this lock. The app's lease cannot do
-// that, because the command works without the app.
+// Keeps `slipway detach` and `slipway maintenance` apart from jobs, rotations and local runs, which share this lock. The
+// app's lease cannot do that, because these commands work without the app.
 import { Problem } from '../../src/core/base/problem.ts'
 import type { Keystore } from './keystore.ts'
 import { lockFile } from './process-lock.ts'
@@ -16,10 +16,16 @@ export function lockForChange(keys: Keystore, cluster: string): Disposable {
   })
 }
 
+/** Returns `undefined` while anything else changes the cluster. */
+export function lockOutChanges(keys: Keystore, cluster: string): Disposable | undefined {
+  const lock = lockFile(keys, `locks/${cluster}`)
+  return lock && { [Symbol.dispose]: () => lock.close() }
+}
+
 /** @throws Problem `detach.busy` */
 export function lockForDetach(keys: Keystore, cluster: string): Disposable {
-  const lock = lockFile(keys, `locks/${cluster}`)
-  if (lock !== undefined) return { [Symbol.dispose]: () => lock.close() }
+  const lock = lockOutChanges(keys, cluster)
+  if (lock !== undefined) return lock
   throw new Problem({
     code: 'detach.busy',
     what: `a job, a key rotation or another command is changing ${cluster}`,

@@ -29,6 +29,7 @@ import { distributionOf } from '../distributions/index.ts'
 import { providersByKind } from '../providers/index.ts'
 import { lockForChange } from '../state/change-lock.ts'
 import { readDetachment } from '../state/detachment.ts'
+import { assertNoMaintenance } from '../state/maintenance.ts'
 import { detachedLan } from './detached-lan.ts'
 import type { KubeconfigCluster } from '../clients/kubeconfig-file/open.ts'
 import { openImported } from './open-imported.ts'
@@ -48,7 +49,7 @@ export interface LanInput<Spec extends ClusterSpec = ClusterSpec> {
 
 /**
  * Opens the LAN for a cluster. If it was detached, the clients refuse every request.
- * @throws Problem `cluster.detaching`, unless the access is read-only.
+ * @throws Problem `cluster.detaching` or `maintenance.active`, unless the access is read-only.
  */
 export function openLan<Spec extends ClusterSpec>(
   config: RunnerConfig,
@@ -63,7 +64,10 @@ export async function openLan(
   clock: Clock = systemClock,
 ): Promise<ClusterLan & AsyncDisposable> {
   await using parts = new AsyncDisposableStack()
-  if (input.fence > 0) parts.use(lockForChange(keys, input.spec.name))
+  if (input.fence > 0) {
+    assertNoMaintenance(keys, input.spec.name)
+    parts.use(lockForChange(keys, input.spec.name))
+  }
   const detachment = readDetachment(keys, input.repository, input.spec.name)
   // Opening a route through the jump host would connect to the cluster's API.
   const { ssh: _, ...withoutSsh } = config

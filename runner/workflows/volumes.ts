@@ -15,6 +15,7 @@ import type { ClusterLan } from '../lan/lan.ts'
 import { emergencyStop } from '../state/emergency-stop.ts'
 import { fileLanKeys } from '../state/file-keys.ts'
 import { fileKeystore, type Keystore } from '../state/keystore.ts'
+import { isInMaintenance } from '../state/maintenance.ts'
 import { retentionStart } from '../state/retention-start.ts'
 import { readVolumeHistory, writeVolumeHistory } from '../state/volume-history.ts'
 import { noCredentials, repositoryOfCluster } from '../state/stored-clusters.ts'
@@ -36,7 +37,7 @@ export function isListed({ clusters }: RunnerConfig, cluster: string): boolean {
   return clusters.includes('*') || clusters.includes(cluster)
 }
 
-/** The limits of this machine on a pass over the volumes. With the stop file, volumes are protected but not purged. */
+/** The limits of this machine on a pass over the volumes. With the stop file or in maintenance, volumes are protected but not purged. */
 export function volumeMaintenance(
   { config, keys, clock }: Site,
   { repository, cluster }: StoredCluster,
@@ -48,7 +49,7 @@ export function volumeMaintenance(
     history: () => readVolumeHistory(keys, repository, cluster, clock.now()),
     remember: (history) => writeVolumeHistory(keys, repository, cluster, history),
     limits() {
-      const mayPurge = isListed(config, cluster) && emergencyStop(keys) === undefined
+      const mayPurge = isListed(config, cluster) && emergencyStop(keys) === undefined && !isInMaintenance(keys, cluster)
       const minimum = mayPurge ? config.allow.purgeVolumesAfter : undefined
       return {
         restartedAt: retentionStart(keys, repository, cluster, clock.now()),

@@ -114,6 +114,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
   import: "Write a cluster file for a running cluster, or from another tool's configuration",
   export: "Convert a cluster file to another tool's configuration",
   backup: 'Create, inspect and restore encrypted cluster backups',
+  maintenance: 'Stop and start a cluster for a power cut or work on a Proxmox node',
   updates: 'Resume unattended updates',
   dumps: 'Take, list, test and restore dumps of PostgreSQL',
   volumes: 'List, restore and purge the volumes of deleted claims',

@@ -17,6 +17,7 @@ export function watchingRunner(kube: KubeApi, clusters = ['home']) {
     rollouts: [] as Rollout[],
     requests: 0,
     isDown: false,
+    isInMaintenance: false,
     /** While the runner is in a job, it does not poll. */
     isPolled: true,
     reports: [] as { readonly at: number; readonly result: RolloutResult }[],
@@ -42,6 +43,7 @@ export function watchingRunner(kube: KubeApi, clusters = ['home']) {
       ],
     },
     config: async () => config,
+    isInMaintenance: () => app.isInMaintenance,
     mirror: () => ({
       fetch: async () => commit(9),
       has: async () => true,

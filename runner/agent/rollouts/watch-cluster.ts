@@ -30,6 +30,7 @@ export interface WatchDependencies {
     repository: string,
     spec: ClusterSpec,
   ) => Promise<AsyncDisposable & { kube(): Promise<KubeApi> }>
+  readonly isInMaintenance: (cluster: string) => boolean
   readonly clock: Clock
   readonly log: Log
 }
@@ -82,6 +83,13 @@ export function watchCluster(runner: WatchDependencies, { repository, cluster }:
   return {
     [Symbol.asyncDispose]: close,
     async round(rollouts) {
+      if (runner.isInMaintenance(cluster)) {
+        // Neither the grace periods nor the settling time may count the pause.
+        memories = new Map()
+        outage = undefined
+        await close()
+        return new Map()
+      }
       try {
         const reader = selectiveReader(await connect(rollouts.at(-1)?.commit ?? ''))
         const judged = await watchRollouts(rollouts, {

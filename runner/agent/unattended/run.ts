@@ -11,6 +11,7 @@ import { planUnattended, unlistedMachines } from '../../../src/core/unattended/p
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Gate } from '../../executor/gate.ts'
 import { watchEmergencyStop } from '../../state/emergency-stop.ts'
+import { assertNoMaintenance } from '../../state/maintenance.ts'
 import { lockWriter } from '../../state/writer-lock.ts'
 import { deniedProblem } from '../../workflows/policy/policy.ts'
 import { connect, currentTime, inspect, type UpdateContext } from './context.ts'
@@ -93,6 +94,8 @@ async function updateMachines<Lan>(context: UpdateContext<Lan>, run: Run): Promi
     if (openUntil(merged, clock.now()) === undefined) return complete(context, remaining, unlisted, undefined)
 
     for (const step of plan.steps.filter((one) => one.machine === machine)) {
+      // No installation may begin just before a shutdown. The stored step counts as interrupted afterwards.
+      if (step.step.kind !== 'uncordon-node') assertNoMaintenance(context.keys, context.cluster)
       const running = { run: log.id, machine, step: step.id, kind: step.step.kind }
       store.write({ running })
       const failure = await runStep(context, execution, step)

@@ -4,6 +4,7 @@ import { inComment } from '../../../src/core/report/continuation.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import { clustersIn } from '../../state/backup-directory.ts'
+import { isInMaintenance, watchMaintenance } from '../../state/maintenance.ts'
 import { updatesStatus, updateStore } from '../../state/update-state.ts'
 import type { StoredCluster } from '../../workflows/volumes.ts'
 import { wireProblem } from '../wire-event.ts'
@@ -47,7 +48,16 @@ export function updateTimer<Lan>(
         const memory = memories.get(`${repository}/${cluster}`) ?? {}
         memories.set(`${repository}/${cluster}`, memory)
         if (signal.aborted || Math.abs(clock.now() - (memory.failedAt ?? -Infinity)) < RETRY_MS) continue
-        const context = { ...dependencies, enrolled, cluster, store: updateStore(keys, repository, cluster) }
+        if (isInMaintenance(keys, cluster)) continue
+        // Maintenance interrupts a run as a shutdown does, once the current machine has had time to finish.
+        using maintenance = watchMaintenance(keys, cluster)
+        const context = {
+          ...dependencies,
+          signal: AbortSignal.any([signal, maintenance.overdue]),
+          enrolled,
+          cluster,
+          store: updateStore(keys, repository, cluster),
+        }
         try {
           try {
             if (await performDueWork(context, memory, startedAt)) changed.push({ repository, cluster })
@@ -107,7 +117,7 @@ async function attempt<Lan>(context: UpdateContext<Lan>): Promise<void> {
   try {
     await runUnattended(context)
   } catch (error) {
-    if (signal.aborted) return
+    if (signal.aborted || isInMaintenance(context.keys, cluster)) return
     const problem = wireProblem(problemOf(error), inComment(context.cluster))
     log.warn(`unattended updates of ${cluster}: ${problem.what}`, { code: problem.code })
     const { running, result } = store.read()

@@ -13,6 +13,7 @@ import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { JobRequest, type SignedJob } from '../../../src/core/protocol/wire.ts'
 import { jobText, verifySignature } from '../../../src/secrets/signing.ts'
 import type { RunnerConfig } from '../../config.ts'
+import { forgetAppliedFile } from '../../state/applied-file.ts'
 import type { FactsArchive } from '../../state/facts-archive.ts'
 import { readClusterFile } from '../cluster-file.ts'
 import type { GitMirror } from '../../clients/git-mirror.ts'
@@ -162,6 +163,7 @@ export async function acceptJob(
 /** Records a commit as applied, so that applying an older one needs manual action on the runner. */
 export function recordAppliedCommit(job: AcceptedJob, keys: Keystore): void {
   keys.write(appliedFile(job.request.repository, job.request.cluster), `${job.request.commit}\n`)
+  forgetAppliedFile(keys, job.request.repository, job.request.cluster)
 }
 
 function rejected(code: string, what: string, remedy: string): Problem {

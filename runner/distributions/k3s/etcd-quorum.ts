@@ -8,7 +8,7 @@ import type { ActionContext } from '../../executor/action.ts'
 import { outputField, tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { targetOf } from '../../host/ssh-target.ts'
-import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../../cluster/quorum-gate.ts'
+import { awaitQuorum, QUORUM_TIMEOUT_MS, withoutMachines } from '../../cluster/quorum-gate.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
 const QUERY_TIMEOUT_MS = 60_000
@@ -146,6 +146,15 @@ export async function awaitServers(
     lan,
     context,
   )
+}
+
+export async function faultsWithout(
+  absent: readonly string[],
+  lan: Lan,
+  context: ActionContext,
+): Promise<readonly string[]> {
+  const servers = await k3sServers(withoutMachines(lan, absent), context)
+  return servers.filter(({ name }) => !absent.includes(name)).flatMap(blockers)
 }
 
 function blockers({ name, ready, votes, failure }: K3sServer): readonly string[] {

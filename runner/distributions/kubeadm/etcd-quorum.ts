@@ -7,7 +7,7 @@ import { redact } from '../../../src/secrets/redact.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { tryScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { awaitQuorum, QUORUM_TIMEOUT_MS } from '../../cluster/quorum-gate.ts'
+import { awaitQuorum, QUORUM_TIMEOUT_MS, withoutMachines } from '../../cluster/quorum-gate.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
@@ -145,6 +145,15 @@ export async function awaitHealthy(lan: Lan, context: ActionContext, withinMs = 
     lan,
     context,
   )
+}
+
+export async function faultsWithout(
+  absent: readonly string[],
+  lan: Lan,
+  context: ActionContext,
+): Promise<readonly string[]> {
+  const { members, alarms } = await etcdState(withoutMachines(lan, absent), context)
+  return quorumBlockers({ members: members.filter(({ name }) => !absent.includes(name)), alarms })
 }
 
 /**

@@ -16,6 +16,7 @@ export const existingHost = {
   isDestroyed: ({ optional }, facts) => (facts?.host?.reachable === true ? !isInThisCluster(facts.host) : optional),
   doctor: hostFindings,
   ownerMarkers: async () => undefined,
+  power: async () => undefined,
   release: async () => [],
   async expectedMacAddress({ target }) {
     throw new Problem({

@@ -6,6 +6,7 @@ import { proxmoxFindings } from './doctor.ts'
 import { proxmoxInventory } from './facts.ts'
 import { fetchImage } from './fetch-image.ts'
 import { expectedMacAddress, ownerMarkers, wasCreatedForAnotherKey } from './identity.ts'
+import { vmPower } from './power.ts'
 import { releaseVm } from './release-vm.ts'
 import { resizeVm } from './resize-vm.ts'
 import { startVm } from './start-vm.ts'
@@ -28,6 +29,7 @@ export const proxmox = {
   isDestroyed: (_machine, facts) => facts !== undefined && facts.vm === undefined && facts.hidden !== true,
   doctor: proxmoxFindings,
   ownerMarkers,
+  power: vmPower,
   release: releaseVm,
   expectedMacAddress,
   wasCreatedForAnotherKey,

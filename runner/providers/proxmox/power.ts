@@ -1,12 +1,34 @@
 import { Problem } from '../../../src/core/base/problem.ts'
+import { ownerMark } from '../../../src/core/model/owner-mark.ts'
+import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
+import type { Power } from '../../lan/provider.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
-import { vmPath } from './owned-vm.ts'
+import { proxmoxApi } from './connect.ts'
+import { isBeingCreated, ownedVm, vmPath } from './owned-vm.ts'
 
 /** The HA manager works in rounds of 10 s. */
 const HA_START_WITHIN_MS = 2 * 60_000
+
+/** @throws Problem `proxmox.vmid-taken` if the VM with the machine's ID lacks the ownership marker. */
+export async function vmPower(machine: Machine, lan: Lan): Promise<Power | undefined> {
+  const provider = machine.kind === 'vm' ? lan.spec.providers[machine.provider] : undefined
+  if (machine.kind !== 'vm' || provider === undefined) return undefined
+  const api = proxmoxApi(lan, provider.connection)
+  const vm = await ownedVm(api, { machine: machine.name, vmid: machine.vmid, mark: ownerMark(lan.spec, machine.name) })
+  if (vm === undefined || isBeingCreated(vm)) return undefined
+  return {
+    node: vm.node,
+    isRunning: vm.running,
+    start: (context) => powerOn(api, vm, lan, context),
+    shutDown(context) {
+      const timeout = Math.max(1, Math.ceil((context.deadline - lan.clock.now()) / 1_000))
+      return requestShutdown(api, vm, { timeout }, lan, context)
+    },
+  }
+}
 
 /** Starts a VM. It is not an error if a user, or an earlier request whose response was lost, has started it already. */
 export async function powerOn(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: ActionContext): Promise<void> {
@@ -23,15 +45,25 @@ export async function powerOn(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context:
 }
 
 /** Shuts a VM down, and powers it off if the guest takes longer than `graceSeconds`. */
-export async function shutDown(
+export function shutDown(
   api: ProxmoxApi,
   vm: ProxmoxVm,
   graceSeconds: number,
   lan: Lan,
+  context: ActionContext,
+): Promise<void> {
+  return requestShutdown(api, vm, { timeout: graceSeconds, forceStop: 1 }, lan, context)
+}
+
+async function requestShutdown(
+  api: ProxmoxApi,
+  vm: ProxmoxVm,
+  parameters: { readonly timeout: number; readonly forceStop?: 1 },
+  lan: Lan,
   { signal, deadline }: ActionContext,
 ): Promise<void> {
   const options = { timeoutMs: deadline - lan.clock.now(), signal }
-  await api.change('POST', `${vmPath(vm)}/status/shutdown`, { timeout: graceSeconds, forceStop: 1 }, options)
+  await api.change('POST', `${vmPath(vm)}/status/shutdown`, parameters, options)
   // For an HA-managed VM, the task only queues a request.
   await waitFor(lan.clock, { signal, deadline }, async () =>
     (await api.findVm(vm.vmid))?.running === true ? pending(`waiting for VM ${vm.vmid} to stop`) : undefined,

@@ -11,6 +11,7 @@ import type { ClusterLan } from '../../lan/lan.ts'
 import { systemClock } from '../../clients/system-clock.ts'
 import type { RunnerConfig } from '../../config.ts'
 import type { RunOutcome } from '../../executor/run-plan.ts'
+import { recordAppliedFile } from '../../state/applied-file.ts'
 import { forgetAppliedSpec, recordAppliedSpec } from '../../state/applied-spec.ts'
 import { fileKeystore } from '../../state/keystore.ts'
 import { repositoryOfCluster } from '../../state/stored-clusters.ts'
@@ -28,6 +29,8 @@ import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
 export interface ApplyRequest {
   readonly config: RunnerConfig
   readonly spec: ClusterSpec
+  /** The cluster file of `spec`, which is stored for `slipway maintenance`. */
+  readonly source?: { readonly file: string; readonly text: string }
   readonly dryRun: boolean
   /** Run only the steps of these machines, and their dependencies. */
   readonly limit: readonly string[] | undefined
@@ -139,6 +142,8 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
 
     const job = runId(spec.name, systemClock.now())
     forgetAppliedSpec(keys, repository, spec)
+    if (request.source !== undefined)
+      recordAppliedFile(keys, repository, spec.name, { ...request.source, repository: spec.repository })
     const view = ui.started(plan)
     const { outcome, facts, notes } = await runLocally({
       plan,

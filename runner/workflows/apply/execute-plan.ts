@@ -1,7 +1,7 @@
 import type { Facts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import { hasRole } from '../../../src/core/model/step.ts'
-import { Problem } from '../../../src/core/base/problem.ts'
+import { isProblem, Problem } from '../../../src/core/base/problem.ts'
 import { type RunInput, type RunOutcome, runPlan } from '../../executor/run-plan.ts'
 
 export interface Execution<Lan> extends RunInput<Lan> {
@@ -30,10 +30,11 @@ export async function executePlan<Lan>(execution: Execution<Lan>): Promise<Execu
   emit({ kind: 'started', runner, steps: plan.steps.length })
   const outcome = await runPlan({ ...execution, plan: drainingAfterInstalls(plan) })
   execution.abandoned?.throwIfAborted()
-  // Report an emergency stop as such, so that it does not look like a cancellation.
-  const reason: unknown = signal.reason
-  if (outcome.outcome !== 'succeeded' && reason instanceof Problem && reason.code === 'runner.emergency-stop')
-    emit({ kind: 'refused', problem: reason.toJSON() })
+  // Report an emergency stop or maintenance as such, so that it does not look like a cancellation.
+  const reason: unknown = isProblem(signal.reason, 'runner.emergency-stop')
+    ? signal.reason
+    : execution.maintenance?.begun.reason
+  if (outcome.outcome !== 'succeeded' && reason instanceof Problem) emit({ kind: 'refused', problem: reason.toJSON() })
   const facts = await execution.refreshFacts()
   const notes = outcome.outcome === 'succeeded' ? execution.notes(facts) : []
   emit({ kind: 'finished', outcome: outcome.outcome, facts, notes })

@@ -10,6 +10,7 @@ import type { Gate } from '../../executor/gate.ts'
 import { watchEmergencyStop } from '../../state/emergency-stop.ts'
 import { factsArchive } from '../../state/facts-archive.ts'
 import type { Keystore } from '../../state/keystore.ts'
+import { watchMaintenance } from '../../state/maintenance.ts'
 import { startRunLog } from '../../state/run-log.ts'
 import { journalOf } from '../lan-access.ts'
 import { executePlan, type ExecutionResult } from './execute-plan.ts'
@@ -46,6 +47,7 @@ export async function runLocally(input: {
   const { plan, lan, keys, job } = input
   using stop = watchEmergencyStop(keys)
   stop.signal.throwIfAborted()
+  using maintenance = watchMaintenance(keys, plan.cluster)
   const now = (): string => new Date(systemClock.now()).toISOString()
   const append = startRunLog(keys, {
     job,
@@ -69,7 +71,8 @@ export async function runLocally(input: {
       append(eventWithContinuation(event, input.surface))
       input.onEvent(event)
     },
-    signal: AbortSignal.any([input.signal, stop.signal]),
+    signal: AbortSignal.any([input.signal, stop.signal, maintenance.overdue]),
+    maintenance,
     // The plan was just computed, so it has no steps for machines that are already offline.
     optional: new Set(lan.spec.machines.filter((machine) => machine.optional).map(({ name }) => name)),
     async refreshFacts() {

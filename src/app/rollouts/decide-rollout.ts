@@ -101,7 +101,7 @@ function withEarlier(earlier: readonly DatedResult[], past: DatedResult): readon
 
 /** What decides whether a rollout's time has run out. */
 export interface RolloutClock {
-  /** Its merge's job is pending, or the engine is not installed yet. */
+  /** Its merge's job is pending, the engine is not installed yet, or the cluster is in maintenance. */
   readonly held: boolean
   /** `outdated`: the cluster has runners, but none that watches. `offline`: none that watches was seen lately. */
   readonly runner: 'watching' | 'outdated' | 'offline'

@@ -5,7 +5,7 @@ import type { Facts } from '../../core/model/facts.ts'
 import { after, type App } from '../app.ts'
 import { notifyRollout } from '../notify/rollout-events.ts'
 import { republishOpenPlans, schedulePublish } from '../publish/publish.ts'
-import { eligibleRunners, enrolledRunners } from '../runners/eligible-runners.ts'
+import { eligibleRunners, enrolledRunners, isInMaintenance } from '../runners/eligible-runners.ts'
 import {
   type ClusterDocument,
   type FactsDocument,
@@ -64,7 +64,8 @@ async function applyTimeLimits(
   const rollout = (await app.store.get<RolloutDocument>(keys.rollout(key.repo, key.cluster, commit)))?.value
   if (rollout === undefined || rolloutState(rollout) !== 'watching') return rollout
   const runners = eligibleRunners(await enrolledRunners(app, key.repo), key.cluster, now)
-  const clock = { held: await isHeld(app, key, commit), runner: runnerState(runners, now), now }
+  const held = isInMaintenance(runners, key.cluster, now) || (await isHeld(app, key, commit))
+  const clock = { held, runner: runnerState(runners, now), now }
   return updateRollout(app, key, commit, (current) => current && afterWaiting(current, clock))
 }
 

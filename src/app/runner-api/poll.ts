@@ -13,7 +13,7 @@ import {
   type RunnerDocument,
 } from '../state/documents.ts'
 import { plannerMismatch } from '../runners/planner-mismatch.ts'
-import { eligibleRunners, enrolledRunners } from '../runners/eligible-runners.ts'
+import { eligibleRunners, enrolledRunners, isInMaintenance } from '../runners/eligible-runners.ts'
 import {
   factsAreOutdated,
   isRecentlyPlanned,
@@ -99,6 +99,7 @@ async function pollCluster(
   const { cluster: name, wanted: desired } = cluster
   const state = await loadCluster(app, context, cluster)
   if (request.watches && state.eligible && hasWatchList(cluster)) result.watched.push(cluster)
+  if (isInMaintenance(context.runners, name, now)) return
   const isActive = state.jobState === 'queued' || state.jobState === 'running'
   if (state.jobState === 'queued' && state.eligible)
     result.queuedMs = Math.min(result.queuedMs ?? Infinity, Date.parse(now) - Date.parse(state.jobSince ?? now))

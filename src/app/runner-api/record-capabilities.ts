@@ -9,19 +9,20 @@ import { scheduleWatch, WATCH_RUNNER } from '../tasks/watch-tasks.ts'
 
 /** Stores what a runner says about itself. Returns true if it has changed. */
 export async function recordCapabilities(app: App, runner: RunnerDocument, request: PollRequest): Promise<boolean> {
-  const { version, planners, clusters = ['*'], config, watches } = request
+  const { version, planners, clusters = ['*'], config, watches, maintenance } = request
   const sameConfig = canonical(runner.config ?? null) === canonical(config ?? null)
   const isSame =
     sameConfig &&
     runner.version === version &&
     runner.watches === watches &&
+    String(runner.maintenance ?? []) === String(maintenance ?? []) &&
     String(runner.planners) === String(planners) &&
     String(runner.clusters) === String(clusters)
   if (isSame) return false
   await updateDocument<RunnerDocument>(app.store, keys.runner(runner.id), (known) => {
     if (known === undefined) return undefined
     const { config: _, ...rest } = known
-    return { ...rest, version, planners, clusters, watches, ...(config && { config }) }
+    return { ...rest, version, planners, clusters, watches, maintenance, ...(config && { config }) }
   })
   if (!sameConfig) await replanOpenPullRequests(app, runner)
   if (config?.error) await scheduleWatch(app, WATCH_RUNNER, { runner: runner.id })

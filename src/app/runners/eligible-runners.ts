@@ -26,6 +26,11 @@ export async function indexRunner(
   }
 }
 
+/** True if one of the cluster's runners has paused it. That holds for the others too. */
+export function isInMaintenance(runners: readonly RunnerDocument[], cluster: string, now: string): boolean {
+  return eligibleRunners(runners, cluster, now).some(({ maintenance }) => maintenance?.includes(cluster))
+}
+
 /** A runner that has been offline for longer may have been replaced. */
 const MAX_OFFLINE_MS = 4 * 24 * 3_600_000
 

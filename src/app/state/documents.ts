@@ -435,6 +435,8 @@ const RunnerDocument = z.object({
   config: ReportedConfig.exactOptional(),
   /** It watches rollouts, as last reported. */
   watches: z.literal(true).optional(),
+  /** The clusters that are in maintenance, as last reported. */
+  maintenance: Names.optional(),
   revoked: Timestamp.exactOptional(),
   /** Against replay: the timestamps of its recent requests by nonce. Requests dated `floor` or earlier are rejected. */
   requests: z.object({ floor: z.number(), nonces: z.array(z.tuple([z.string(), z.number()])) }).exactOptional(),

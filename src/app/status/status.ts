@@ -1,4 +1,4 @@
-import type { Instant } from '../../core/base/instant.ts'
+import { type Instant, instantAt } from '../../core/base/instant.ts'
 import type { RolloutStatus } from '../../core/health/rollout-record.ts'
 import type { AppList } from '../../core/model/health.ts'
 import type { Job } from '../../core/model/job.ts'
@@ -6,6 +6,7 @@ import type { VolumeFacts } from '../../core/model/facts.ts'
 import { offlineSince } from '../../core/report/offline-runner.ts'
 import type { RepoRef } from '../../ports/forge.ts'
 import type { App } from '../app.ts'
+import { enrolledRunners, isInMaintenance } from '../runners/eligible-runners.ts'
 import { type CurrentDrift, currentDrift } from './current-drift.ts'
 import { lastRollouts } from './rollouts.ts'
 import { forEachDocument, listAll } from '../state/update-document.ts'
@@ -25,6 +26,8 @@ export interface ClusterStatus {
   readonly cluster: string
   readonly orphaned: boolean
   readonly detached?: { readonly since: Instant }
+  /** Set if a runner has reported that the cluster is in maintenance. */
+  readonly maintenance?: true
   readonly commit?: string
   readonly pull?: number
   readonly job?: Job
@@ -50,11 +53,13 @@ export async function clusterStatus(app: Pick<App, 'store'>): Promise<readonly C
     const inspection = await app.store.get<InspectionDocument>(keys.inspection(value.repo, value.cluster))
     const drift = currentDrift(value, job?.value, inspection?.value)
     const rollouts = await lastRollouts(app, value.repo, value.cluster, SHOWN_ROLLOUTS)
+    const runners = await enrolledRunners(app, value.repo)
     found.push({
       repo: value.repo,
       cluster: value.cluster,
       orphaned: value.orphaned,
       ...(facts?.facts.detached && { detached: facts.facts.detached }),
+      ...(isInMaintenance(runners, value.cluster, instantAt(now)) && { maintenance: true }),
       ...(value.wanted === undefined ? {} : { commit: value.wanted.commit }),
       ...(value.wanted?.pull === undefined ? {} : { pull: value.wanted.pull }),
       ...(job === undefined ? {} : { job: job.value.job }),

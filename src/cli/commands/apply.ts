@@ -93,6 +93,7 @@ export const apply: CommandSpec<ApplyOptions> = {
       {
         config,
         spec,
+        source: { file: cluster.file, text: cluster.text },
         dryRun: options.dryRun === true,
         limit: options.limit,
         parts,

@@ -190,6 +190,16 @@ const dailyUse: Entries = [
     load: async () => (await import('./sync.ts')).sync,
   },
   {
+    name: 'maintenance start',
+    summary: 'Pause a cluster, and shut down its VMs or those of one Proxmox node',
+    load: async () => (await import('./maintenance/start.ts')).maintenanceStart,
+  },
+  {
+    name: 'maintenance end',
+    summary: 'Start the VMs again, wait until the cluster is healthy, and end the pause',
+    load: async () => (await import('./maintenance/end.ts')).maintenanceEnd,
+  },
+  {
     name: 'verify',
     summary: "Test a cluster's pod network, DNS, MTU, volumes and load balancer",
     load: async () => (await import('./verify.ts')).verify,

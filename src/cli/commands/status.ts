@@ -37,6 +37,7 @@ import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { assertStatusOptions, onlyCluster, type StatusOptions } from '../status/options.ts'
 import { appsText, liveApps } from '../status/apps.ts'
 import { failingUnitLines } from '../status/faults.ts'
+import { maintenanceText } from '../status/maintenance.ts'
 import { printPods } from '../status/pods.ts'
 import { rolloutsText } from '../status/rollouts.ts'
 import { table } from '../output/table.ts'
@@ -59,7 +60,7 @@ export const status: CommandSpec<StatusOptions> = {
   details:
     'Inspects the machines using `runner.yaml`. With `--database` or an admin URL, it shows what the app has recorded instead. Both list the apps and show drift from the applied spec. Only the app knows the last rollouts. `--pods` and `--watch` read only the Kubernetes API and the local journal; see [Watch and diagnose a cluster](../how-to/watch-and-diagnose.md). Changes nothing.',
   output:
-    '{ clusters: { cluster: string, facts?: Facts, apps?: { items: { kind, namespace, name, state, reason?, ready: number, desired: number, images: string[], urls?: string[] }[], count: number, notes: string[] }, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, dumps?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean }[], drills?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean, failure?: { at: string, reason: string } }[], updates?: { result?: { state: string, since: string }, pending: Record<string, string> }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, commit?, pull?, job?: Job, silentSince?: string, facts?, apps?, rollouts?: { commit, pull?, title?, since, result?: { state, faults, workloads } }[], volumes?, drift?: { since: string, differences, remedy } }[] }',
+    '{ clusters: { cluster: string, maintenance?: { since: string }, facts?: Facts, apps?: { items: { kind, namespace, name, state, reason?, ready: number, desired: number, images: string[], urls?: string[] }[], count: number, notes: string[] }, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, dumps?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean }[], drills?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean, failure?: { at: string, reason: string } }[], updates?: { result?: { state: string, since: string }, pending: Record<string, string> }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, maintenance?: true, commit?, pull?, job?: Job, silentSince?: string, facts?, apps?, rollouts?: { commit, pull?, title?, since, result?: { state, faults, workloads } }[], volumes?, drift?: { since: string, differences, remedy } }[] }',
   exits: { 0: 'all clusters were inspected', 1: 'error' },
   async run(call) {
     const { options, args, globals, terminal, print, json } = call
@@ -78,8 +79,9 @@ export const status: CommandSpec<StatusOptions> = {
     for (const cluster of clusters) observed.push(await inspect(cluster, config))
     for (const one of observed) print(`${statusText(one)}\n`)
     json({
-      clusters: observed.map(({ cluster, facts, apps, plan, drift, backup, updates, problems }) => ({
+      clusters: observed.map(({ cluster, maintenance, facts, apps, plan, drift, backup, updates, problems }) => ({
         cluster,
+        maintenance,
         problems,
         ...(facts === undefined ? {} : { facts }),
         ...(apps && { apps }),
@@ -103,6 +105,7 @@ interface DriftReport {
 
 interface Inspection {
   readonly cluster: string
+  readonly maintenance?: { readonly since: string }
   readonly facts?: Facts
   readonly apps?: AppList | undefined
   readonly failingUnits?: readonly string[]
@@ -116,6 +119,10 @@ interface Inspection {
 }
 
 async function inspect({ cluster, spec, problems }: ParsedCluster, config: RunnerConfig): Promise<Inspection> {
+  const { fileKeystore, readMaintenance } = await import('../../../runner/index.ts')
+  const maintenance = readMaintenance(fileKeystore(config.state), cluster)
+  // Machines that are off on purpose would only show as drift.
+  if (maintenance !== undefined) return { cluster, maintenance: { since: maintenance.since }, problems }
   if (spec === undefined) return { cluster, problems }
   const facts = await readFacts({ from: 'live', config }, spec)
   if (facts.detached !== undefined) return { cluster, facts, problems: [] }
@@ -197,6 +204,7 @@ function unknownState(machines: readonly string[]): ProblemFields {
 
 function statusText({
   cluster,
+  maintenance,
   facts,
   apps,
   failingUnits = [],
@@ -207,6 +215,8 @@ function statusText({
   updates,
   problems,
 }: Inspection): string {
+  if (maintenance !== undefined)
+    return `${maintenanceText(cluster, maintenance.since)}${problems.length === 0 ? '' : terminalProblems(problems)}`
   if (facts?.detached !== undefined) return `· ${describeDetached(cluster, facts.detached.since)}\n`
   const backupInfo = backup === undefined ? '' : backupLine(backup, cluster)
   const volumes = facts?.kubernetes?.volumes
@@ -256,6 +266,7 @@ async function fromApp({ options, args, terminal, print, json }: Call<AdminOptio
   const clusters = args.length === 0 ? all : all.filter(({ cluster }) => args.includes(cluster))
   if (clusters.length === 0) print("No matching clusters in the app's database.\n")
   else print(table([['cluster', 'repository', 'commit', 'last run', 'last inspected'], ...clusters.map(appRow)]))
+  for (const { cluster, maintenance } of clusters) if (maintenance) print(`\n${maintenanceText(cluster, undefined)}`)
   for (const { cluster, drift } of clusters) if (drift !== undefined) print(`\n${driftText(cluster, drift)}`)
   for (const { repo, cluster, apps, rollouts = [], volumes, facts } of clusters) {
     const parts = [

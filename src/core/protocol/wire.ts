@@ -206,6 +206,8 @@ export const PollRequest = z.strictObject({
   config: ReportedConfig.optional(),
   /** It watches rollouts. Older runners omit this. */
   watches: z.literal(true).optional(),
+  /** The clusters that are in maintenance. Omitted if there are none. */
+  maintenance: z.array(z.string().max(253)).max(1_000).optional(),
 })
 export const PollResponse = z.strictObject({
   job: SignedJob.optional(),

@@ -165,7 +165,7 @@ export function alreadyFailingNote(
   return `> ⚠ **${inlineCode(cluster)} is already failing.** ${cause} See \`slipway status ${cluster}\`.`
 }
 
-const HELD = 'It waits for the run that changes the cluster.'
+const HELD = 'It waits for the run that changes the cluster, or for maintenance to end.'
 
 const CAUSES: Readonly<Record<NonNullable<RolloutResult['cause']>, string>> = {
   forbidden: 'The runner lacks a permission in the cluster.',

@@ -40,6 +40,7 @@ export interface FakeRunner {
     readonly clusters?: readonly string[]
     readonly config?: ReportedConfig
     readonly watches?: true
+    readonly maintenance?: readonly string[]
   }): Promise<Answer<PollResponse>>
   /** Polls and returns the job, after verifying its signature. */
   take(): Promise<{ order: JobRequest; fence: number }>
@@ -105,6 +106,7 @@ export async function enrolledAt(
         clusters: options.clusters,
         config: options.config,
         watches: options.watches,
+        maintenance: options.maintenance,
       }),
     async take() {
       const { body } = await runner.poll()

@@ -91,13 +91,13 @@ test.each(['https://app.invalid', 'http://localhost:8080', 'http://127.0.0.2', '
   },
 )
 
-test('polls without its policy if the app is too old to accept it', async () => {
+test('polls without the fields that the app is too old to accept', async () => {
   const bodies: object[] = []
   const identity = { app: 'https://app.test', runner: 'r1', appKey: ours.publicKey }
   const client = await appClient(identity, await newSigningKey(), systemClock, async (_url, { body, headers }) => {
     const request = JSON.parse(body as string) as object
     bodies.push(request)
-    if ('config' in request)
+    if ('config' in request || 'maintenance' in request)
       return Response.json({ problem: { code: 'wire.malformed', what: 'config', retry: 'never' } }, { status: 400 })
     const text = JSON.stringify({ factsWanted: [], paceMs: 1_000 })
     const nonce = new Headers(headers).get('slipway-nonce') ?? ''
@@ -106,4 +106,7 @@ test('polls without its policy if the app is too old to accept it', async () => 
   })
   await client.poll({ idle: true, config: {} } as Parameters<typeof client.poll>[0])
   expect(bodies).toEqual([{ idle: true, config: {} }, { idle: true }])
+  // Such an app would hand out the job of a paused cluster.
+  await client.poll({ idle: true, maintenance: ['home'] } as Parameters<typeof client.poll>[0])
+  expect(bodies.slice(2)).toEqual([{ idle: true, maintenance: ['home'] }, { idle: false }])
 })

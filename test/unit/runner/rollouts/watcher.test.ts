@@ -47,6 +47,19 @@ test('keeps a result until the app is back, and logs the outage once', async () 
   expect([states(runner), runner.lines.length]).toEqual([['watching', 'healthy'], 1])
 })
 
+test('reports nothing in maintenance, and judges again afterwards', async () => {
+  const cluster = appliedCluster()
+  cluster.deployment('web', waiting('ImagePullBackOff'))
+  await using runner = watchingRunner(cluster.kube)
+  runner.app.isInMaintenance = true
+  runner.app.rollouts.push(WEB)
+  await runner.pass(400)
+  expect([states(runner), runner.connections.opened]).toEqual([[], 0])
+  runner.app.isInMaintenance = false
+  await runner.pass(100)
+  expect(states(runner).at(-1)).toBe('failed')
+})
+
 test('asks once for new facts when a failed rollout has recovered', async () => {
   const cluster = appliedCluster()
   cluster.deployment('web', waiting('ImagePullBackOff'))

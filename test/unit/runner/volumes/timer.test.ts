@@ -5,18 +5,20 @@ import { expect, test, vi } from 'vitest'
 import { startVolumeTimer } from '../../../../runner/agent/volume-timer.ts'
 import { RunnerConfigDocument } from '../../../../runner/config.ts'
 import { fileKeystore } from '../../../../runner/state/keystore.ts'
+import { forgetMaintenance } from '../../../../runner/state/maintenance.ts'
 import { restartRetention } from '../../../../runner/state/retention-start.ts'
 import { openKube, volumeMaintenance } from '../../../../runner/workflows/volumes.ts'
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
 import { writeRecord } from '../../../../runner/cluster/gitops/record.ts'
 import { readVolume } from '../../../../src/core/volumes/objects.ts'
 import { acceleratedClock } from '../../../support/fast-clock.ts'
+import { pauseCluster } from '../../../support/maintenance.ts'
 import { startedCluster } from '../../sim/kube-fixture.ts'
 
 const HOME = { repository: '77', cluster: 'home' }
 const newKeystore = () => fileKeystore(mkdtempSync(join(tmpdir(), 'slipway-volumes-')))
 const configOf = (allow: object) => ({
-  ...RunnerConfigDocument.parse({ repositories: ['ada/lab'], clusters: ['home', 'away'], allow }),
+  ...RunnerConfigDocument.parse({ repositories: ['ada/lab'], clusters: ['home', 'away', 'paused'], allow }),
   file: 'runner.yaml',
 })
 
@@ -26,6 +28,9 @@ test('protects a volume without the app or Git, beside an unreachable cluster, a
   const kubeconfig = started.cluster.kubeconfig('admin', `https://127.0.0.1:${started.cluster.loopbackPort}`)
   keys.write('clusters/77/home/kubeconfig', kubeconfig)
   keys.write('clusters/77/away/kubeconfig', 'not a kubeconfig')
+  // Its outage is expected, so it gets no warning.
+  keys.write('clusters/77/paused/kubeconfig', 'not a kubeconfig')
+  pauseCluster(keys, 'paused')
   const site = { config: configOf({}), keys, clock: acceleratedClock(600) }
   await using kube = await openKube(site, HOME)
   await writeRecord(kube, { 'volumes.retention': '{"days":7,"exemptClasses":[]}' })
@@ -55,12 +60,15 @@ test('protects a volume without the app or Git, beside an unreachable cluster, a
   expect(warn.mock.calls).toEqual([['cannot check the volumes of away', expect.anything()]])
 })
 
-test('only its own key in runner.yaml allows purging, and not while the stop file exists', () => {
+test('only its own key in runner.yaml allows purging, and not in maintenance or while the stop file exists', () => {
   const keys = newKeystore()
   const limits = (allow: object) =>
     volumeMaintenance({ config: configOf(allow), keys, clock: systemClock }, HOME, () => undefined).limits()
   expect(limits({ steps: 'all', impact: 'data-loss', destroys: 9 }).purgeAfterMs).toBeUndefined()
   expect(limits({ purgeVolumesAfter: '1h' }).purgeAfterMs).toBe(3_600_000)
+  pauseCluster(keys)
+  expect(limits({ purgeVolumesAfter: '1h' }).purgeAfterMs).toBeUndefined()
+  forgetMaintenance(keys, 'home')
   keys.write('stop', '')
   expect(limits({ purgeVolumesAfter: '1h' }).purgeAfterMs).toBeUndefined()
 })
