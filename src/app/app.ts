@@ -14,6 +14,8 @@ export interface Settings {
   readonly publicUrl: string
   /** `publicUrl` works only on the app's own machine, so nothing that leaves the machine may link to it. */
   readonly localOnly?: true
+  /** Users can sign in to the dashboard. */
+  readonly hasDashboard?: boolean
   /** URL of the documentation that reports link to. */
   readonly docsUrl?: string
   /** No webhooks arrive, so changes are found only by polling the forges. */

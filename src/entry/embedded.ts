@@ -30,7 +30,7 @@ export function readEmbeddedConfig(environment: Parameters<typeof readConfig>[0]
   if (LOOPBACK.test(config.listen.host)) return config
   throw invalid(
     'SLIPWAY_LISTEN is not a loopback address, and this process holds the keys to your machines',
-    'Use 127.0.0.1:PORT. Reach it from elsewhere through an SSH tunnel or a reverse proxy.',
+    'Use 127.0.0.1:PORT. To reach the dashboard from the LAN, set SLIPWAY_DASHBOARD_LISTEN=ADDRESS:PORT.',
   )
 }
 

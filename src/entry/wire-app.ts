@@ -2,8 +2,9 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { App } from '../app/app.ts'
 import { validatedStore } from '../app/state/validated-store.ts'
+import { Problem } from '../core/base/problem.ts'
 import { ManifestCache } from '../review/resolver/cache.ts'
-import { buildHandler } from '../http/handler.ts'
+import { buildDashboardHandler, buildHandler } from '../http/handler.ts'
 import { destinationsFrom } from '../notify/index.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Random } from '../ports/random.ts'
@@ -45,6 +46,7 @@ export function wireApp(config: AppConfig, runtime: Runtime, network: Network = 
       publicUrl,
       ...(docsUrl !== undefined && { docsUrl }),
       ...(config.localOnly && { localOnly: true }),
+      hasDashboard: dashboardOptions(config, network) !== undefined,
       ...(polling !== undefined && { polling }),
       ...(catchUpIntervalMs !== undefined && { catchUpIntervalMs }),
       ...(config.serves && { serves: config.serves }),
@@ -56,4 +58,20 @@ export function wireApp(config: AppConfig, runtime: Runtime, network: Network = 
 /** The app's HTTP routes, with the options that the settings give them. */
 export function wireHandler(app: App, config: AppConfig, network: Network = {}): ReturnType<typeof buildHandler> {
   return buildHandler(app, { ...config, dashboard: dashboardOptions(config, network) })
+}
+
+/**
+ * The routes of the dashboard's own listener.
+ * @throws Problem `app.settings` if there is no way to sign in.
+ */
+export function wireDashboardHandler(app: App, config: AppConfig, network: Network): ReturnType<typeof buildHandler> {
+  const options = dashboardOptions(config, network)
+  if (options !== undefined) return buildDashboardHandler(app, options)
+  throw new Problem({
+    code: 'app.settings',
+    what: 'the dashboard has no way to sign in',
+    where: 'SLIPWAY_DASHBOARD_LISTEN',
+    remedy: 'Set SLIPWAY_DASHBOARD_TOKEN to the output of `openssl rand -hex 32`.',
+    retry: 'never',
+  })
 }

@@ -12,6 +12,7 @@ import { hasBearerToken } from './bearer-token.ts'
 import { type Counters, counters } from './counters.ts'
 import { dashboardRoutes } from './dashboard/routes.ts'
 import type { DashboardOptions } from './dashboard/sign-in.ts'
+import { isIpAddress } from './ip-address.ts'
 import { bodyBudget, rawBody } from './raw-body.ts'
 import { runnerApi } from './runner-api.ts'
 
@@ -38,7 +39,6 @@ const SECURITY_HEADERS: Readonly<Record<string, string>> = {
     "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'",
   'x-content-type-options': 'nosniff',
   'referrer-policy': 'no-referrer',
-  'strict-transport-security': 'max-age=31536000',
 }
 
 export interface HandlerOptions {
@@ -54,12 +54,8 @@ export interface HandlerOptions {
 export function buildHandler(app: App, options: HandlerOptions = {}): Hono {
   const probeStore = storeProbe(app.store)
   const counter = counters()
-  const handler = new Hono()
+  const handler = baseHandler(app, { ...SECURITY_HEADERS, 'strict-transport-security': 'max-age=31536000' })
 
-  handler.use('*', async (c, next) => {
-    await next()
-    for (const [name, value] of Object.entries(SECURITY_HEADERS)) c.res.headers.set(name, value)
-  })
   handler.use('/webhooks/*', bodyBudget(WEBHOOK_BUDGET_BYTES, WEBHOOK_TIMEOUT_MS))
   handler.post('/webhooks/:forge', async (c) => {
     const forge = hostedForge(c.req.param('forge'))
@@ -86,6 +82,33 @@ export function buildHandler(app: App, options: HandlerOptions = {}): Hono {
     if (options.metricsToken !== undefined && !hasBearerToken(c.req.raw, options.metricsToken))
       return c.text('A bearer token is required.\n', 401, { 'www-authenticate': 'Bearer' })
     return c.text(await metrics(app, counter))
+  })
+  return handler
+}
+
+/**
+ * The dashboard alone, for a listener on the LAN. Every page needs a session, also that of a run. It sends no HSTS
+ * header, which would force HTTPS on the machine's other ports too.
+ */
+export function buildDashboardHandler(app: App, options: DashboardOptions): Hono {
+  const ownName = new URL(app.settings.publicUrl).hostname
+  const handler = baseHandler(app, SECURITY_HEADERS)
+  // A web page can point its own name at this address (DNS rebinding), but it cannot send an IP address as the host.
+  handler.use('*', async (c, next) => {
+    const { hostname } = new URL(c.req.url)
+    if (hostname === ownName || isIpAddress(hostname)) return next()
+    return c.text('Unknown host name. Use the IP address, or set SLIPWAY_PUBLIC_URL to this URL.\n', 421)
+  })
+  handler.use('/sign-in', bodyBudget(SIGN_IN_BUDGET_BYTES, WEBHOOK_TIMEOUT_MS))
+  return handler.route('/', dashboardRoutes(app, { ...options, privateRuns: true }))
+}
+
+/** A handler without routes, which sets these headers on every response and turns errors into responses. */
+function baseHandler(app: App, headers: Readonly<Record<string, string>>): Hono {
+  const handler = new Hono()
+  handler.use('*', async (c, next) => {
+    await next()
+    for (const [name, value] of Object.entries(headers)) c.res.headers.set(name, value)
   })
   handler.notFound((c) => c.text('Not found.\n', 404))
   handler.onError((error, c) => {

@@ -8,6 +8,7 @@ import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { rotationSection } from '../../core/report/rotation/deploy-key.ts'
 import { type AnyRotation, requestingPullRequest } from '../../core/rotation/base.ts'
 import type { App } from '../app.ts'
+import { clusterUrl } from '../dashboard-links.ts'
 import { destructionKeys, type ListingComment } from '../approvals/listed-changes.ts'
 import {
   type ClusterDocument,
@@ -55,6 +56,7 @@ export async function runComment(
       ...(await runRecord(app, document)),
       earlier: await earlierRuns(app, pull.earlierJobs?.[cluster] ?? []),
       result: document.result,
+      dashboardUrl: clusterUrl(app, pull.repo, cluster),
       runners: runners.length,
       ...(mismatches.length > 0 && { plannerMismatches: mismatches }),
       ...(plan && { steps: plan.steps }),

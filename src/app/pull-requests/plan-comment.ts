@@ -33,6 +33,7 @@ export function planComment(input: {
   /** The commit that added the bundle to the branch. */
   readonly bundleCommit: string | undefined
   readonly docsUrl: string | undefined
+  readonly dashboardUrl: (cluster: string) => string | undefined
   readonly limit: number
   /** Epoch milliseconds. */
   readonly now: number
@@ -84,6 +85,7 @@ export function planComment(input: {
       ...warningsOf(entry, input.warnings(cluster)),
       ...(entry.objections && { denied: entry.objections.denied }),
       ...(mergedWith !== undefined && { mergedWith }),
+      dashboardUrl: pull.fork || entry.report?.existing === undefined ? undefined : input.dashboardUrl(cluster),
       next: nextOf(pull, rules, proposed, entry),
     }
   })

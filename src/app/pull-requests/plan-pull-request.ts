@@ -17,6 +17,7 @@ import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { firstRecipientsNote, reportSecrets } from '../../core/report/secrets.ts'
 import type { PullRequest, RepoInfo, RepoRef } from '../../ports/forge.ts'
 import { after, type App, forgeOf } from '../app.ts'
+import { clusterUrl } from '../dashboard-links.ts'
 import { lapsedApprovals, withoutLapsed } from '../approvals/standing-approvals.ts'
 import { schedulePublish } from '../publish/publish.ts'
 import { isPending } from '../runners/preview-runners.ts'
@@ -329,6 +330,7 @@ async function buildDocument(
           proposedPolicy: proposed,
           bundleCommit,
           docsUrl: app.settings.docsUrl,
+          dashboardUrl: (cluster) => clusterUrl(app, pull.repo, cluster),
           limit: forgeOf(app, info).commentLimit,
           now: app.clock.now(),
         })

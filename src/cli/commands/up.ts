@@ -27,7 +27,15 @@ export const up: CommandSpec<unknown> = {
     let latest = runner
     await using app = await serveEmbedded({ ...config, serves: (repo) => listsRepository(latest, keys, repo) }, log)
     const tokenFile = environment['SLIPWAY_DASHBOARD_TOKEN_FILE']
-    log.info(`the dashboard is at ${app.url}${tokenFile === undefined ? '' : ` and its token is in ${tokenFile}`}`)
+    const isOnLan = config.dashboardListen !== undefined
+    const url = isOnLan ? config.publicUrl : app.url
+    log.info(`the dashboard is at ${url}${tokenFile === undefined ? '' : ` and its token is in ${tokenFile}`}`)
+    if (config.localOnly)
+      log.info(`to reach it from the LAN, set SLIPWAY_DASHBOARD_LISTEN=ADDRESS:PORT in ${keys.path(UP_FILES.settings)}`)
+    if (isOnLan && new URL(url).protocol === 'http:')
+      log.warn(
+        'the dashboard uses plain HTTP, so others on the network can capture its token and read every page; set SLIPWAY_TLS_CERTIFICATE_FILE and SLIPWAY_TLS_KEY_FILE for HTTPS',
+      )
     await runEmbeddedRunner(app, runner, keys, log, interrupted, async () => {
       latest = await requireRunnerConfig(root, globals, terminal)
       const added = latest.repositories.filter((name) => !runner.repositories.includes(name))

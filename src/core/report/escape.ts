@@ -70,3 +70,8 @@ function longestRun(text: string, character: string): number {
   }
   return longest
 }
+
+/** A Markdown link with trusted text. The brackets of an IPv6 address stay, because a browser rejects them encoded. */
+export function link(text: string, url: string): string {
+  return `[${text}](${encodeURI(url).replace(/^(\w+:\/\/)%5B(.*?)%5D/, '$1[$2]')})`
+}

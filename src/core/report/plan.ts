@@ -10,7 +10,7 @@ import type { MachineImpact } from '../model/plan.ts'
 import type { ObjectsPreview } from '../model/previews/preview.ts'
 import type { FileProblem, ProblemFields } from '../base/problem.ts'
 import type { Gitops } from '../spec/cluster-spec.ts'
-import { inlineCode, plainText } from './escape.ts'
+import { inlineCode, link, plainText } from './escape.ts'
 import { fit, folded } from './fit.ts'
 import { clusterChange, headline, impactLabel, isDisruptive, describeLoss, type PlanView } from './plan-summary.ts'
 import { manifestsHeadline, reportObjects } from './manifests.ts'
@@ -97,6 +97,8 @@ export interface ClusterPlanReport {
   readonly mergedWith?: string
   /** The pull request deletes the cluster file. */
   readonly removed?: boolean
+  /** The cluster's page on the dashboard. A new cluster has none yet. */
+  readonly dashboardUrl?: string | undefined
   readonly next: Next
 }
 
@@ -493,14 +495,15 @@ function nextAfterApproval({ plan, next, bundle, manifests, existing }: ClusterP
 
 function footer(
   { commit, now, docsUrl }: PlanReport,
-  { facts, next, mergedWith }: ClusterPlanReport,
+  { facts, next, mergedWith, dashboardUrl }: ClusterPlanReport,
   digest: string | undefined,
 ): string {
   const parts = [
     ...(digest === undefined ? [] : [`plan \`${digest.slice(0, 8)}\``]),
     `commit ${inlineCode(commit.slice(0, 7))}${mergedWith === undefined ? '' : ` merged with ${inlineCode(mergedWith)}`}`,
     ...(next.kind === 'fork' ? [] : [describeFacts(facts, now)]),
-    ...(docsUrl === undefined ? [] : [`[how to read this plan](${encodeURI(docsUrl)})`]),
+    ...(dashboardUrl === undefined ? [] : [link('dashboard', dashboardUrl)]),
+    ...(docsUrl === undefined ? [] : [link('how to read this plan', docsUrl)]),
   ]
   return `<sub>${parts.join(' · ')}</sub>`
 }

@@ -12,7 +12,7 @@ import type { PlannedStep, StepId } from '../model/step.ts'
 import { type QueuedChange, queuedSection } from './queued.ts'
 import { certificateExpiry } from './certificates.ts'
 import { destructionList, type ListedDestruction } from './destructions.ts'
-import { inlineCode, plainText } from './escape.ts'
+import { inlineCode, link, plainText } from './escape.ts'
 import { fit, folded } from './fit.ts'
 import { type KeyRow, keyTable } from './rotation/key-table.ts'
 import { problemLocation } from './problem.ts'
@@ -34,6 +34,8 @@ export interface RunRecord {
 /** The data that the run comment shows for one cluster. */
 export interface ClusterRunReport extends RunRecord {
   readonly cluster: string
+  /** The cluster's page on the dashboard. */
+  readonly dashboardUrl?: string | undefined
   /** The pull request's earlier runs for this cluster, oldest first. */
   readonly earlier?: readonly RunRecord[]
   /** The {@link resultRows} from before a later job changed the cluster. They replace `facts`. */
@@ -171,7 +173,7 @@ function resolution(job: Job, successor: NonNullable<RunRecord['successor']>, pr
 function runLink({ order, logUrl }: NonNullable<RunRecord['successor']>, from: Job, prefix: PullRequestPrefix): string {
   if (order.pull !== undefined && order.pull !== from.order.pull) return `the run of ${prefix}${order.pull}`
   const text = order.pull === undefined ? `the run of commit ${order.commit.slice(0, 12)}` : 'a later run'
-  return logUrl === undefined ? text : `[${text}](${encodeURI(logUrl)})`
+  return logUrl === undefined ? text : link(text, logUrl)
 }
 
 function currentRun(run: ClusterRunReport, now: number, full: boolean, prefix: PullRequestPrefix): readonly string[] {
@@ -221,7 +223,7 @@ function currentRun(run: ClusterRunReport, now: number, full: boolean, prefix: P
     default:
       job satisfies never
   }
-  return [...parts, footer(run)]
+  return [...parts, footer(run, run.dashboardUrl)]
 }
 
 const ENGINE_APPLIES =
@@ -434,13 +436,14 @@ function gitopsRows(gitops: Facts['gitops'], cluster: string): readonly string[]
   ]
 }
 
-function footer({ job, logUrl, logCommand }: RunRecord): string {
+function footer({ job, logUrl, logCommand }: RunRecord, dashboardUrl?: string): string {
   const parts = [
     `plan \`${job.order.planDigest.slice(0, 8)}\``,
     `commit ${inlineCode(job.order.commit.slice(0, 7))}`,
     ...(job.state === 'running' ? [`runner ${inlineCode(job.runner)}`] : []),
-    ...(logUrl === undefined ? [] : [`[log](${encodeURI(logUrl)})`]),
+    ...(logUrl === undefined ? [] : [link('log', logUrl)]),
     ...(logCommand === undefined ? [] : [`log: ${inlineCode(logCommand)}`]),
+    ...(dashboardUrl === undefined ? [] : [link('dashboard', dashboardUrl)]),
   ]
   return `<sub>${parts.join(' · ')}</sub>`
 }

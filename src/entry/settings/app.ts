@@ -1,7 +1,13 @@
 import * as z from 'zod'
+import { isIpAddress } from '../../http/ip-address.ts'
 import type { NotifyConfig } from '../../notify/index.ts'
 import { databaseSettingError, passwordsIn } from '../../store/location.ts'
 import { defined, type Environment, missingSettings, text, webUrl, withoutSlash } from './variables.ts'
+
+export interface ListenAddress {
+  readonly host: string
+  readonly port: number
+}
 
 /** The settings that do not belong to a forge. */
 export interface AppSettings {
@@ -24,7 +30,9 @@ export interface AppSettings {
   readonly catchUpIntervalMs?: number
   /** Absent if the app manages deploy keys itself. */
   readonly deployKeys?: 'manual'
-  readonly listen: { readonly host: string; readonly port: number }
+  readonly listen: ListenAddress
+  /** A second listener, which serves only the dashboard. */
+  readonly dashboardListen?: ListenAddress | undefined
   readonly tls?: {
     readonly certificate: string
     readonly key: string
@@ -34,6 +42,15 @@ export interface AppSettings {
 }
 
 const Listen = z.string().regex(/^(?:\[[0-9a-fA-F:.]+\]|[^:\s]*):\d{1,5}$/, 'is not host:port, e.g. 127.0.0.1:8080')
+
+/** A name is not accepted, because Debian resolves a machine's own name to a loopback address. */
+const DashboardListen = z.string().refine((value) => {
+  const { host, port } = listenAddress(value)
+  return Listen.safeParse(value).success && isIpAddress(host) && port >= 1 && port <= 65_535
+}, 'is not an IP address of this machine and a port, e.g. 192.168.1.5:8081')
+
+/** Addresses that mean nothing in a link: loopback, and those that stand for every interface. */
+const UNLINKABLE = /^(?:127\..*|0\.0\.0\.0|[0:]+1?)$/
 
 const BearerToken = z
   .string()
@@ -69,6 +86,7 @@ export const AppVariables = z.object({
     )
     .optional(),
   SLIPWAY_DASHBOARD_TOKEN: BearerToken.optional(),
+  SLIPWAY_DASHBOARD_LISTEN: DashboardListen.optional(),
   SLIPWAY_PUBLIC_URL: webUrl.optional(),
   SLIPWAY_WEBHOOKS: z.enum(['on', 'off'], { error: 'is neither on nor off' }).default('on'),
   SLIPWAY_DOCS_URL: webUrl.optional(),
@@ -112,8 +130,12 @@ export function isPolling(given: Environment): boolean {
 export function missingAppSettings(given: Environment): readonly string[] {
   const needs = (name: string, needed: string, reason: string): readonly string[] =>
     given[name] === undefined ? [] : missingSettings(given, reason, needed)
+  const dashboard = DashboardListen.safeParse(given['SLIPWAY_DASHBOARD_LISTEN'])
   return [
     ...(isPolling(given) || given['SLIPWAY_PUBLIC_URL'] !== undefined ? [] : ['SLIPWAY_PUBLIC_URL: is not set']),
+    ...(dashboard.success && UNLINKABLE.test(listenAddress(dashboard.data).host)
+      ? missingSettings(given, 'comments cannot link to the address in SLIPWAY_DASHBOARD_LISTEN', 'SLIPWAY_PUBLIC_URL')
+      : []),
     ...needs('SLIPWAY_NOTIFY_WEBHOOK_URL', 'SLIPWAY_NOTIFY_WEBHOOK_SECRET', 'the webhook is signed with it'),
     ...needs('SLIPWAY_TLS_CERTIFICATE', 'SLIPWAY_TLS_KEY', 'the certificate needs it'),
     ...needs('SLIPWAY_TLS_KEY', 'SLIPWAY_TLS_CERTIFICATE', 'the key needs it'),
@@ -123,7 +145,10 @@ export function missingAppSettings(given: Environment): readonly string[] {
 /** Call only with valid variables. */
 export function readAppSettings(given: Environment): AppSettings {
   const env = AppVariables.parse(given)
-  const [, host, port] = /^(.*):(\d+)$/.exec(env.SLIPWAY_LISTEN) ?? []
+  const listen = listenAddress(env.SLIPWAY_LISTEN)
+  const dashboard = env.SLIPWAY_DASHBOARD_LISTEN
+  const scheme = env.SLIPWAY_TLS_KEY === undefined ? 'http' : 'https'
+  const publicUrl = env.SLIPWAY_PUBLIC_URL ?? (dashboard === undefined ? undefined : `${scheme}://${dashboard}`)
   return {
     notify: {
       ntfyUrl: env.SLIPWAY_NOTIFY_NTFY_URL,
@@ -138,17 +163,23 @@ export function readAppSettings(given: Environment): AppSettings {
     ...(env.SLIPWAY_ADMIN_TOKEN !== undefined && { adminToken: env.SLIPWAY_ADMIN_TOKEN }),
     ...(env.SLIPWAY_METRICS_TOKEN !== undefined && { metricsToken: env.SLIPWAY_METRICS_TOKEN }),
     ...(env.SLIPWAY_DASHBOARD_TOKEN !== undefined && { dashboardToken: env.SLIPWAY_DASHBOARD_TOKEN }),
-    publicUrl: withoutSlash(env.SLIPWAY_PUBLIC_URL ?? `http://localhost:${port}`),
-    ...(env.SLIPWAY_PUBLIC_URL === undefined && { localOnly: true }),
+    publicUrl: withoutSlash(publicUrl ?? `http://localhost:${listen.port}`),
+    ...(publicUrl === undefined && { localOnly: true }),
     ...(isPolling(given) && { polling: true }),
     ...(env.SLIPWAY_DOCS_URL !== undefined && { docsUrl: env.SLIPWAY_DOCS_URL }),
     ...(env.SLIPWAY_CATCH_UP_SECONDS !== undefined && {
       catchUpIntervalMs: Number(env.SLIPWAY_CATCH_UP_SECONDS) * 1_000,
     }),
     ...(env.SLIPWAY_DEPLOY_KEYS === 'manual' && { deployKeys: env.SLIPWAY_DEPLOY_KEYS }),
-    listen: { host: (host ?? '').replace(/^\[|\]$/g, '') || '0.0.0.0', port: Number(port) },
+    listen,
+    dashboardListen: dashboard === undefined ? undefined : listenAddress(dashboard),
     ...tlsSettings(env, given),
   }
+}
+
+function listenAddress(value: string): ListenAddress {
+  const [, host = '', port] = /^(.*):(\d+)$/.exec(value) ?? []
+  return { host: host.replace(/^\[|\]$/g, '') || '0.0.0.0', port: Number(port) }
 }
 
 function tlsSettings(env: z.infer<typeof AppVariables>, given: Environment): Pick<AppSettings, 'tls'> {

@@ -1,4 +1,5 @@
 import { html } from 'hono/html'
+import { clusterPath } from '../../app/dashboard-links.ts'
 import type { ClusterView } from '../../app/dashboard/clusters.ts'
 import type { Page } from '../../app/dashboard/paging.ts'
 import type { RunView } from '../../app/dashboard/runs.ts'
@@ -26,7 +27,6 @@ import { activeRefresh, IDLE_REFRESH_SECONDS, runNotice } from './run-status.ts'
 import { runsTable } from './runs-page.ts'
 import {
   badge,
-  clusterPath,
   commitLink,
   type Content,
   figures,

@@ -1,11 +1,12 @@
 import { html } from 'hono/html'
+import { clusterPath } from '../../app/dashboard-links.ts'
 import type { ClusterView } from '../../app/dashboard/clusters.ts'
 import type { Viewer } from '../../app/dashboard/sessions.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { clusterStatus, dueTime, gitopsStatus, readyNodes } from './cluster-status.ts'
 import { type Markup, page } from './layout.ts'
 import { activeRefresh, IDLE_REFRESH_SECONDS, progressBar, RUN_STATES } from './run-status.ts'
-import { badge, clusterPath, type Content, mark, relativeTime, table } from './widgets.ts'
+import { badge, type Content, mark, relativeTime, table } from './widgets.ts'
 
 export function clustersPage(viewer: Viewer, clusters: readonly ClusterView[], pages: Content, now: number): Markup {
   const rows = clusters.map((view) => {

@@ -43,11 +43,11 @@ export function dashboardRoutes(app: App, options: DashboardOptions | undefined)
       c.header('cache-control', 'no-store')
       return next()
     })
-  routes.get('/runs/:id', async (c) => {
-    const found = await runPage(app, c.req.param('id'), options && (await signedInViewer(c, app, options)))
+  const runByLink: Handler = async (c) => {
+    const found = await runPage(app, c.req.param('id') ?? '', options && (await signedInViewer(c, app, options)))
     return found ? c.html(found) : c.text('Run not found. It may have expired.\n', 404)
-  })
-  if (options === undefined) return routes.get('/', (c) => c.html(frontPage()))
+  }
+  if (options === undefined) return routes.get('/runs/:id', runByLink).get('/', (c) => c.html(frontPage()))
 
   /** A page that needs a session. `render` returns `undefined` for what does not exist and what the viewer may not see. */
   const signedIn =
@@ -108,6 +108,12 @@ export function dashboardRoutes(app: App, options: DashboardOptions | undefined)
       const runs = await listRuns(app, viewer.repositories, request)
       return runsPage({ title: 'Runs', viewer }, runs.items, links(runs), now)
     }),
+  )
+  routes.get(
+    '/runs/:id',
+    options.privateRuns
+      ? signedIn(({ c, viewer }) => runPage(app, c.req.param('id') ?? '', viewer, { readersOnly: true }))
+      : runByLink,
   )
   routes.get(
     '/runners',

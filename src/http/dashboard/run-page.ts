@@ -1,4 +1,5 @@
 import { html } from 'hono/html'
+import { clusterPath } from '../../app/dashboard-links.ts'
 import type { App } from '../../app/app.ts'
 import { readableRepository, type Viewer } from '../../app/dashboard/sessions.ts'
 import { type JobDocument, keys, type LogDocument, type StoredPlan } from '../../app/state/documents.ts'
@@ -14,7 +15,6 @@ import { activeRefresh, duration, progressBar, RUN_STATES, runNotice } from './r
 import { timeline, timelineRows } from './timeline.ts'
 import {
   badge,
-  clusterPath,
   commitLink,
   figures,
   forgeLink,
@@ -35,17 +35,23 @@ const ID = /^[A-Za-z0-9_-]{16,100}$/
 const UNFOLDED_STEPS = 5
 
 /**
- * The page of one run: state, timeline, steps and stored output. The link alone opens it, but only a viewer who can read
- * the repository gets its name, the pull request's title and links into it.
+ * The page of one run: state, timeline, steps and stored output. Unless `readersOnly` is set, the link alone opens it,
+ * but only a viewer who can read the repository gets its name, the pull request's title and links into it.
  */
-export async function runPage(app: App, id: string, viewer: Viewer | undefined): Promise<Markup | undefined> {
+export async function runPage(
+  app: App,
+  id: string,
+  viewer: Viewer | undefined,
+  { readersOnly = false } = {},
+): Promise<Markup | undefined> {
   const stored = ID.test(id) ? (await app.store.get<JobDocument>(keys.job(id)))?.value : undefined
   if (!stored) return undefined
   const { job, plan, log, repo } = stored
+  const repository = readableRepository(viewer, repo)
+  if (readersOnly && repository === undefined) return undefined
   const output = (await listAll<LogDocument>(app.store, keys.logs(id))).map(({ value }) => value.text).join('')
   const { order } = job
   const now = Date.parse(await app.store.now())
-  const repository = readableRepository(viewer, repo)
   const title = repository && (await runTitle(app, stored))
   const status = RUN_STATES[job.state]
   const notes = job.state === 'succeeded' ? job.notes : []

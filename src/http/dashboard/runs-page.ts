@@ -1,9 +1,10 @@
 import { html } from 'hono/html'
+import { clusterPath } from '../../app/dashboard-links.ts'
 import type { RunView } from '../../app/dashboard/runs.ts'
 import { headline } from '../../core/report/plan-summary.ts'
 import { type Markup, page, type PageOptions } from './layout.ts'
 import { activeRefresh, duration, IDLE_REFRESH_SECONDS, progressBar, RUN_STATES } from './run-status.ts'
-import { badge, clusterPath, commitLink, type Content, pullRequestLink, relativeTime, table } from './widgets.ts'
+import { badge, commitLink, type Content, pullRequestLink, relativeTime, table } from './widgets.ts'
 
 export function runsPage(options: PageOptions, runs: readonly RunView[], pages: Content, now: number): Markup {
   const refreshSeconds = activeRefresh(runs.map(({ document }) => document?.job)) ?? IDLE_REFRESH_SECONDS

@@ -19,6 +19,8 @@ export interface DashboardOptions {
   readonly token?: string
   /** The HMAC key of the cookies. Changing it ends all sessions. */
   readonly cookieSecret: string
+  /** A run's page needs a session that can read its repository. Otherwise its link is enough. */
+  readonly privateRuns?: true
 }
 
 /** A user's repositories are read at sign-in, so this is also how long revoked access can last. */

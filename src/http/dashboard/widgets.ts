@@ -102,10 +102,6 @@ export function relativeTime(instant: Instant, now: number): Markup {
   return html`<time datetime="${instant}" title="${formatMinute(instant)}">${text}</time>`
 }
 
-export function clusterPath({ forge, id }: RepoRef, cluster: string): string {
-  return `/clusters/${[forge, id, cluster].map(encodeURIComponent).join('/')}`
-}
-
 /** A link into a repository on its forge. Without a repository that the viewer can read, it is only the text. */
 export function forgeLink(repository: RepositoryDocument | undefined, path: string, text: Content): Markup {
   if (repository === undefined || !/^https?:\/\//.test(repository.webUrl)) return html`${text}`

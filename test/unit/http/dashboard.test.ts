@@ -4,7 +4,7 @@ import { clusterStatus } from '../../../src/http/dashboard/cluster-status.ts'
 import { type ClusterDocument, type FactsDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
 import { storeFacts } from '../../../src/app/runner-api/upload-facts.ts'
 import { indexRun } from '../../../src/app/jobs/run-index.ts'
-import { buildHandler } from '../../../src/http/handler.ts'
+import { buildDashboardHandler, buildHandler } from '../../../src/http/handler.ts'
 import type { RepoRef } from '../../../src/ports/forge.ts'
 import type { SignedInUser, SignInProvider } from '../../../src/ports/sign-in.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
@@ -19,13 +19,18 @@ const TOKEN = 't'.repeat(32)
 const OTHER: RepoRef = { forge: 'github', id: '999' }
 
 /** A client with a cookie jar. The forge of its OAuth provider approves every sign-in as `user`. */
-function visitor(h: Harness, user: Partial<SignedInUser> = {}, { forge = h.forge.name, cookieSecret = 'secret' } = {}) {
+function visitor(
+  h: Harness,
+  user: Partial<SignedInUser> = {},
+  { forge = h.forge.name, cookieSecret = 'secret', lan = false } = {},
+) {
   const provider: SignInProvider = {
     forge,
     authorizationUrl: ({ state }) => `/auth/${forge}/callback?code=c&state=${state}`,
     identify: async () => ({ login: 'ada', repositories: [h.forge.repo.id], complete: true, ...user }),
   }
-  const handler = buildHandler(h.app, { dashboard: { providers: [provider], token: TOKEN, cookieSecret } })
+  const dashboard = { providers: [provider], token: TOKEN, cookieSecret }
+  const handler = lan ? buildDashboardHandler(h.app, dashboard) : buildHandler(h.app, { dashboard })
   const jar = new Map<string, string>()
   const request = async (path: string, form?: Record<string, string>): Promise<Response> => {
     const headers = { cookie: [...jar].map((pair) => pair.join('=')).join('; ') }
@@ -85,6 +90,53 @@ async function seed({ app }: Harness, repo: RepoRef, name: string, repositories 
   )
   return id
 }
+
+describe('the listener on the LAN', () => {
+  const settings = { publicUrl: 'http://localhost:8081', hasDashboard: true }
+
+  test('shows a run only after a sign-in that can read its repository', async () => {
+    const h = await harness({ settings })
+    const [own, other] = [await seed(h, h.forge.repo, 'home'), await seed(h, OTHER, 'attic')]
+    const ada = visitor(h, {}, { lan: true })
+    expect((await ada.request(`/runs/${own}`)).headers.get('location')).toBe(`/sign-in?next=%2Fruns%2F${own}`)
+    await ada.signIn()
+    expect((await ada.request(`/runs/${own}`)).status).toBe(200)
+    expect((await ada.request(`/runs/${other}`)).status).toBe(404)
+  })
+
+  test.each([
+    ['localhost:8081', 200],
+    ['127.0.0.1:8081', 200],
+    ['[::1]:8081', 200],
+    ['other.test:8081', 421],
+    ['127.0.0.1.other.test', 421],
+  ])('answers a request for the host %s with %i', async (host, status) => {
+    const response = await visitor(await harness({ settings }), {}, { lan: true }).request(`http://${host}/sign-in`)
+    expect(response.status).toBe(status)
+    expect(response.headers.get('content-security-policy')).toContain("default-src 'none'")
+    expect(response.headers.has('strict-transport-security')).toBe(false)
+  })
+})
+
+test.each([
+  ['http://127.0.0.1:8081', { hasDashboard: true }, true],
+  ['http://[::1]:8081', { hasDashboard: true }, true],
+  ['http://localhost:8080', { hasDashboard: true, localOnly: true }, false],
+  ['https://slipway.test', { hasDashboard: false }, false],
+] as const)('comments link to the dashboard at %s with %o: %s', async (publicUrl, settings, isLinked) => {
+  const h = await harness({ settings: { publicUrl, ...settings } })
+  const runner = await enrolled(h)
+  const first = await merged(h)
+  await finishRun(h, runner)
+  const spec = homeSpec(['w-1', 'w-2'])
+  const own = await openAndPlan(h, { spec, branch: 'own' })
+  const fork = await openAndPlan(h, { spec, branch: 'fork', fork: true })
+  const link = `[dashboard](${publicUrl}/clusters/github/${h.forge.repo.id}/home)`
+  const linked = [`${first}/plan`, `${first}/run`, `${own}/plan`, `${fork}/plan`].map((key) =>
+    h.forge.comments.get(key)?.includes(link),
+  )
+  expect(linked).toEqual([false, isLinked, isLinked, false])
+})
 
 describe('access', () => {
   test('the dashboard is off unless it is configured', async () => {

@@ -66,6 +66,21 @@ describe('settings', () => {
     expect(what).not.toContain('seven')
   })
 
+  test("link to the dashboard's own address, unless there is a public URL", () => {
+    const given = {
+      ...BASE,
+      ...GITLAB,
+      SLIPWAY_SIGNING_KEY: 'x',
+      SLIPWAY_WEBHOOKS: 'off',
+      SLIPWAY_DASHBOARD_LISTEN: '192.0.2.5:8081',
+    }
+    expect(readConfig(given).publicUrl).toBe('https://slipway.example.org')
+    const plain = readConfig({ ...given, SLIPWAY_PUBLIC_URL: '' })
+    expect([plain.publicUrl, plain.localOnly]).toEqual(['http://192.0.2.5:8081', undefined])
+    const tls = { SLIPWAY_TLS_CERTIFICATE: 'c', SLIPWAY_TLS_KEY: 'k' }
+    expect(readConfig({ ...given, ...tls, SLIPWAY_PUBLIC_URL: '' }).publicUrl).toBe('https://192.0.2.5:8081')
+  })
+
   test('accept only an RSA private key for GitHub', async () => {
     const github = {
       SLIPWAY_GITHUB_APP_ID: '7',
