@@ -18,8 +18,8 @@ const RETRY_MS = 5 * 60_000
 const CHECK_EVERY_MS = 24 * 3_600_000
 /** A runner that has just started has more urgent work than its first check for updates. */
 const FIRST_CHECK_AFTER_MS = 3_600_000
-/** No window lasts longer. A later time predates a clock reset. */
-const MAX_DELAY_MS = 24 * 3_600_000
+/** No window lasts longer: a day, and up to two hours that the clock repeats. A later time predates a clock reset. */
+const MAX_DELAY_MS = 26 * 3_600_000
 
 /** What the timer remembers of a cluster between polls. */
 interface Memory {

@@ -2,7 +2,7 @@ import { digest } from '../../core/base/canonical.ts'
 import { count } from '../../core/base/count.ts'
 import { formatSecond, type Instant } from '../../core/base/instant.ts'
 import { byCodeUnit } from '../../core/base/order.ts'
-import { windowAt } from '../../core/policy/maintenance-window.ts'
+import { formatInWindowZone, windowAt } from '../../core/policy/maintenance-window.ts'
 import type { Plan } from '../../core/model/plan.ts'
 import { DEFAULT_POLICY, type Policy, type RootChanges, stricter, whyMergeWaits } from '../../core/policy/policy.ts'
 import type { ProblemFields } from '../../core/base/problem.ts'
@@ -104,7 +104,7 @@ function evaluateWindow(window: MaintenanceWindow, current: Instant): PolicyDeci
   const state = windowAt(window, Date.parse(current))
   if (state.open) return { run: true, turnsAt: new Date(state.until).toISOString() }
   const from = new Date(state.from).toISOString()
-  const start = `${from.slice(0, 10)} ${from.slice(11, 16)} UTC`
+  const start = formatInWindowZone(window, state.from)
   const what = `nodes are restarted or drained only in the maintenance window, which opens at ${start}`
   const rest = { remedy: 'The run starts automatically then. Comment "/slipway apply" to run it now.' }
   return { ...wait('plan.window', what, rest), turnsAt: from }

@@ -6,7 +6,7 @@ import { parseWindow } from './parse-window.ts'
 import { isUntracked, type SetupContext } from './site.ts'
 
 const NONE = 'none'
-const EXAMPLE = 'sun 02:00-05:00'
+const EXAMPLE = 'sun 02:00-05:00 Europe/Berlin'
 /** The line that `slipway init` writes. */
 const STARTER_UPGRADES = /^ {2}upgrades: \{ osPackages: security \}.*$/m
 
@@ -24,7 +24,7 @@ export async function chooseMaintenanceWindow(
     return
   }
   const answer = await dialog.text({
-    message: 'When may nodes restart for security updates? Days and times in UTC, or empty',
+    message: 'When may nodes restart for security updates? Days, times and zone (default UTC), or empty',
     flag: '--window',
     given: options.window,
     initial: dialog.interactive ? undefined : NONE,
@@ -37,9 +37,10 @@ export async function chooseMaintenanceWindow(
   const window = parseWindow(answer)
   if (window === undefined) return
   const days = window.days.length === 0 ? '' : `days: [${window.days.join(', ')}], `
+  const [zone, note] = window.timeZone === undefined ? ['', 'UTC; '] : [`, timeZone: ${window.timeZone}`, '']
   const upgrades = `  upgrades:
     unattended: true # installs security updates and renews certificates in the window
-    window: { ${days}from: '${window.from}', to: '${window.to}' } # UTC; merges that restart nodes wait for it too
+    window: { ${days}from: '${window.from}', to: '${window.to}'${zone} } # ${note}merges that restart nodes wait for it too
     osPackages: security # plans include them too, and new machines get them before they join`
   writeFileSync(writablePath(root, file), text.replace(STARTER_UPGRADES, upgrades))
 }

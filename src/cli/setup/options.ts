@@ -110,7 +110,7 @@ export const SETUP_OPTIONS = [
   ],
   [
     '--window <when>',
-    'Maintenance window for unattended security updates, in UTC, such as `sun 02:00-05:00`, or `none` (default: none)',
+    'Maintenance window for unattended security updates, such as `sun 02:00-05:00 Europe/Berlin` (UTC without a zone), or `none` (default: none)',
   ],
   [
     '--previews <names>',

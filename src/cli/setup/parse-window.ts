@@ -1,7 +1,10 @@
+import { isTimeZone } from '../../core/base/time-zone.ts'
+
 const DAYS = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday']
 const DAY_MINUTES = 24 * 60
 const TIME = String.raw`\d\d?(?:[:.][0-5]\d)?(?:\s*[ap]m)?`
 const WINDOW = new RegExp(String.raw`^([a-z,\s–-]*)(${TIME})\s*(?:-|–|to)\s*(${TIME})(?:\s*utc)?$`)
+const ZONE = /\s(\S+\/\S+)$/
 /** `mon-fri`. */
 const DAY_RANGE = /([a-z]+)(?:\s*[-–]\s*|\s+to\s+)([a-z]+)/g
 const FILLERS: ReadonlySet<string> = new Set(['', 'daily', 'every', 'day', 'on', 'and', 'from'])
@@ -11,12 +14,14 @@ interface Window {
   readonly days: readonly string[]
   readonly from: string
   readonly to: string
+  readonly timeZone?: string | undefined
 }
 
-/** Reads `Sat, Sun 2:00-5:00` or `weekends 2-4am`. Returns `undefined` for anything else. */
+/** Reads `Sat, Sun 2:00-5:00` or `weekends 2-4am Europe/Berlin`. Returns `undefined` for anything else. */
 export function parseWindow(text: string): Window | undefined {
-  const match = WINDOW.exec(text.trim().toLowerCase())
-  if (match === null) return undefined
+  const timeZone = ZONE.exec(text.trim())?.[1]
+  const match = WINDOW.exec(text.trim().replace(ZONE, '').trim().toLowerCase())
+  if (match === null || (timeZone !== undefined && !isTimeZone(timeZone))) return undefined
   const [, named = '', start = '', end = ''] = match
   const words = named
     .replaceAll(/weekends?/g, 'sat-sun')
@@ -34,7 +39,7 @@ export function parseWindow(text: string): Window | undefined {
     .flatMap((from) => readings(end, hasSuffix).map((to) => ({ from, to })))
     .toSorted((a, b) => duration(a) - duration(b))
   const days = [...new Set(words.map((word) => word.slice(0, 3)))]
-  return times && { days, from: formatTime(times.from), to: formatTime(times.to) }
+  return times && { days, from: formatTime(times.from), to: formatTime(times.to), timeZone }
 }
 
 /** The minutes since midnight that a time can mean. There are two if only the other time has `am` or `pm`. */

@@ -1,4 +1,6 @@
 import { DAY_MS, MINUTE_MS } from '../base/duration.ts'
+import { instantAt } from '../base/instant.ts'
+import { zoneClock } from '../base/time-zone.ts'
 import type { Facts } from '../model/facts.ts'
 import type { Plan } from '../model/plan.ts'
 import type { MaintenanceWindow } from '../spec/cluster-spec.ts'
@@ -14,29 +16,39 @@ export function disruptsNodes({ machines }: Pick<Plan, 'machines'>, facts: Facts
   return machines.some(({ machine, impact }) => IMPACTS.indexOf(impact) >= threshold && isHealthy(machine))
 }
 
+/** Yesterday's window may still be open, and a weekly one that daylight saving skips once opens within two weeks. */
+const SEARCH_DAYS = 16
+
 /**
- * Returns when the window closes if it is open, or else when it next opens.
+ * Returns when the window closes if it is open, or else when it next opens. It opens when the local clock first reaches
+ * `from` and closes when it first reaches `to`, so one that lies within a skipped hour does not open on that day.
  * @param now - Epoch milliseconds, like the returned times.
  */
 export function windowAt(
-  { days, from, to }: MaintenanceWindow,
+  { days, from, to, timeZone = 'UTC' }: MaintenanceWindow,
   now: number,
 ): { readonly open: true; readonly until: number } | { readonly open: false; readonly from: number } {
-  const length = (minutes(to) - minutes(from)) * MINUTE_MS
-  const durationMs = length > 0 ? length : length + DAY_MS
-  const midnight = Math.floor(now / DAY_MS) * DAY_MS
-  // Yesterday's window may still be open, and the next seven days cover every weekday.
-  const starts = Array.from({ length: 9 }, (_, day) => midnight + (day - 1) * DAY_MS)
+  const clock = zoneClock(timeZone)
+  const [opensMs, toMs] = [minutes(from) * MINUTE_MS, minutes(to) * MINUTE_MS]
+  const closesMs = toMs > opensMs ? toMs : toMs + DAY_MS
+  const yesterday = (Math.floor(clock.wallAt(now) / DAY_MS) - 1) * DAY_MS
+  const next = Array.from({ length: SEARCH_DAYS }, (_, day) => yesterday + day * DAY_MS)
     .filter((day) => days.includes(WEEK[new Date(day).getUTCDay()] ?? 'sun'))
-    .map((day) => day + minutes(from) * MINUTE_MS)
-  const current = starts.findLast((start) => start <= now && now < start + durationMs)
-  if (current !== undefined) return { open: true, until: current + durationMs }
-  return { open: false, from: starts.find((start) => start > now) ?? now }
+    .map((day) => ({ start: clock.reaches(day + opensMs), end: clock.reaches(day + closesMs) }))
+    .find(({ start, end }) => start < end && now < end)
+  if (next !== undefined && next.start <= now) return { open: true, until: next.end }
+  return { open: false, from: next?.start ?? now }
 }
 
 /** `from 22:30 to 04:00 UTC on fri, sat` */
-export function describeWindow({ days, from, to }: MaintenanceWindow): string {
-  return `from ${from} to ${to} UTC${days.length === WEEK.length ? '' : ` on ${days.join(', ')}`}`
+export function describeWindow({ days, from, to, timeZone = 'UTC' }: MaintenanceWindow): string {
+  return `from ${from} to ${to} ${timeZone}${days.length === WEEK.length ? '' : ` on ${days.join(', ')}`}`
+}
+
+/** An instant in the window's time zone: `2026-11-21 22:30 Europe/Berlin`. */
+export function formatInWindowZone({ timeZone = 'UTC' }: MaintenanceWindow, instant: number): string {
+  const wall = instantAt(zoneClock(timeZone).wallAt(instant))
+  return `${wall.slice(0, 10)} ${wall.slice(11, 16)} ${timeZone}`
 }
 
 function minutes(time: string): number {

@@ -271,11 +271,13 @@ export interface Upgrades {
   readonly unattended?: true
 }
 
-/** Times are UTC, such as `22:30`. If `to` is before `from`, the window spans midnight. `days` are start days. */
+/** Times are like `22:30`. If `to` is before `from`, the window spans midnight. `days` are start days. */
 export interface MaintenanceWindow {
   readonly days: readonly ('mon' | 'tue' | 'wed' | 'thu' | 'fri' | 'sat' | 'sun')[]
   readonly from: string
   readonly to: string
+  /** An IANA name. Absent means UTC, so that a spec without one keeps its digest. */
+  readonly timeZone?: string | undefined
 }
 
 /** `security`: only updates from the OS's security archive. */

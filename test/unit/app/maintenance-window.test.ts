@@ -76,3 +76,19 @@ test('an explicit apply does not wait for the window', async () => {
   await h.hint({ kind: 'comment-added', number, commentId })
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
 })
+
+test('a window in a time zone is shown in local time, and opens by it', async () => {
+  const { comment, after } = await restarting(OPEN.replace(' }', ', timeZone: America/New_York }'))
+  expect(comment('plan')).toContain('(from 11:00 to 13:00 America/New')
+  expect(comment('run')).toContain('which opens at 2026-11-21 11:00 America/New')
+  expect(await after(3 * HOUR_MS)).toMatchObject({ state: 'waiting' })
+  expect(await after(HOUR_MS)).toMatchObject({ state: 'queued' })
+})
+
+test('an unknown time zone is a problem of the spec', async () => {
+  const h = await harness()
+  const number = await openAndPlan(h, {
+    spec: `${homeSpec()}  upgrades: { window: ${OPEN.replace(' }', ', timeZone: CEST }')} }\n`,
+  })
+  expect(h.forge.comments.get(`${number}/plan`)).toMatch(/1 problem, no plan.*timeZone.*Europe\/Berlin/s)
+})

@@ -16,9 +16,21 @@ test.each([
   expect(parseWindow(text)).toEqual({ days, from, to })
 })
 
-test.each(['sun 2-5', 'sun 14pm-16pm', '24:00-02:00', '22:00-24:30', '2:60-4:00', 'sun 2am', 'sat 2-4am CET', 'sat'])(
-  'rejects the window "%s"',
-  (text) => {
-    expect(parseWindow(text)).toBeUndefined()
-  },
-)
+test('reads a time zone after the times', () => {
+  const window = { days: ['sat'], from: '02:00', to: '04:00', timeZone: 'America/New_York' }
+  expect(parseWindow('sat 2-4am  America/New_York ')).toEqual(window)
+})
+
+test.each([
+  'sat 2-4am Europe/Atlantis',
+  'sun 2-5',
+  'sun 14pm-16pm',
+  '24:00-02:00',
+  '22:00-24:30',
+  '2:60-4:00',
+  'sun 2am',
+  'sat 2-4am CET',
+  'sat',
+])('rejects the window "%s"', (text) => {
+  expect(parseWindow(text)).toBeUndefined()
+})

@@ -692,8 +692,10 @@ test('setup turns on unattended updates for a maintenance window, and rejects on
   await using forge = await simGitlab()
   using place = await site(forge)
   expect(await place.problem([...proxmox(), '--window', 'someday 02:00-05:00'])).toMatchObject({ code: 'cli.option' })
-  expect(await place.setup([...proxmox(), '--window', 'Saturday, Sun 2:00 - 5:30'])).toMatchObject({ status: 0 })
+  expect(await place.setup([...proxmox(), '--window', 'Saturday, Sun 2:00 - 5:30 Asia/Tokyo'])).toMatchObject({
+    status: 0,
+  })
   expect(readFileSync(place.path('clusters/home/cluster.yaml'), 'utf8')).toMatch(
-    /unattended: true.*\n +window: \{ days: \[sat, sun\], from: '02:00', to: '05:30' \}/,
+    /unattended: true.*\n +window: \{ days: \[sat, sun\], from: '02:00', to: '05:30', timeZone: Asia\/Tokyo \}/,
   )
 })

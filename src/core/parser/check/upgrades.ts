@@ -4,7 +4,7 @@ import { type Check, problemAt } from '../../spec/draft.ts'
 const NEEDS_WINDOW = [
   'spec.unattended',
   'unattended updates need a maintenance window',
-  "Add `upgrades.window`, such as `{ days: [sun], from: '02:00', to: '05:00' }`. Times are in UTC.",
+  "Add `upgrades.window`, such as `{ days: [sun], from: '02:00', to: '05:00' }`. Times are in UTC unless you add `timeZone`.",
 ] as const
 
 const NEEDS_BACKUP = [

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { isTimeZone } from '../../base/time-zone.ts'
 import { DEFAULT_DRILL } from '../cluster-spec.ts'
 import {
   ageRecipient,
@@ -209,11 +210,16 @@ export const upgrades = z
           .min(1)
           .default(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'])
           .describe('The days on which the window opens.'),
-        from: time.describe('The start time, in UTC.'),
+        from: time.describe('The start time.'),
         to: spelled(
-          time.describe('The end time, in UTC. Unless it is later than `from`, it is on the next day.'),
+          time.describe('The end time. Unless it is later than `from`, it is on the next day.'),
           endTimeSpelling,
         ),
+        timeZone: z
+          .string()
+          .refine(isTimeZone, 'must be UTC or a name from `timedatectl list-timezones`, such as Europe/Berlin')
+          .optional()
+          .describe('The IANA time zone of the days and times, such as `Europe/Berlin`. Without it, they are in UTC.'),
       })
       .optional()
       .describe(
