@@ -232,7 +232,7 @@ describe.skipIf(missing !== undefined)(
       await site.startRunner()
       const spec = site.spec(2)
       const pull = await site.openPullRequest({ [FILE]: spec })
-      expect(await site.plan(pull)).toContain('1 leaves, 1 is destroyed')
+      expect(await site.plan(pull)).toContain('1 leaves and is destroyed')
       await site.forge.merge(REPOSITORY, pull.number, 'ada')
       await site.run(pull, (body) => body.includes('waiting'))
       const before = await lives(spec, 'cp-1', 'w-1', 'w-2')

@@ -38,17 +38,17 @@ export async function approveJob(
 ): Promise<string> {
   const { author: login, level, pull, policy, receivedAt } = context
   if (wasCancelledSince(cluster, context, await app.store.now()))
-    return 'was cancelled after your comment, so it was not started. Comment again to start it.'
+    return 'the run was cancelled after your comment, so it was not started. Comment again to start it.'
   if (stored?.job.state === 'queued') return 'the run was already queued.'
   if (stored?.job.state === 'running') return describeRunning(stored.job, await app.store.now())
   if (ignoreUnhealthy && !mayIgnoreUnhealthy(cluster, stored))
-    return 'has not stopped for unhealthy workloads, so there is nothing to ignore, and nothing was started.'
+    return 'the run has not stopped for unhealthy workloads, so there is nothing to ignore, and nothing was started.'
   const isWaiting = stored?.job.state === 'waiting'
   const destroysAll = stored?.plan !== undefined && destroysCluster(stored.plan)
   if (command === 'destroy' && stored?.plan?.steps.some(({ kind }) => kind === 'forget-import') === true)
-    return 'is imported, so there is nothing to destroy. Applying its plan only makes Slipway forget it.'
+    return 'the cluster is imported, so there is nothing to destroy. Applying its plan only makes Slipway forget it.'
   if (command === 'destroy' && !destroysAll)
-    return 'is not marked for destruction. Merge `lifecycle: destroy` into its cluster file first.'
+    return 'the cluster is not marked for destruction. Merge `lifecycle: destroy` into its cluster file first.'
   if (stored?.job.state === 'succeeded' && stored.asked === cluster.wanted?.asked)
     return describeUpToDate(app, cluster, pull)
   const from = stored?.plan && stored.job.order.pull
@@ -105,7 +105,7 @@ export async function approveJob(
     if (current !== undefined) await requestRefresh(app, current, false)
   }
   const job = await newestJob(app, cluster)
-  return job ? describeOutcome(job) : 'has no job yet.'
+  return job ? describeOutcome(job) : 'there is no run yet.'
 }
 
 /** True if the list of what a plan destroys stood before the command: in the run comment, or for a direct push in a reply. */
@@ -132,7 +132,7 @@ async function describeUpToDate(app: App, { repo, cluster }: ClusterDocument, nu
   const pull = (await app.store.get<PullRequestDocument>(keys.pull(repo, number)))?.value
   return pull?.state === 'open' && pull.changes?.includes(cluster) === true
     ? `nothing was approved, because this ${requestTerm(repo)} is not merged yet. Merge it, and comment again if its run waits for approval.`
-    : 'is up to date as of the last facts. Comment `/slipway plan` to refresh them.'
+    : 'the cluster is up to date as of the last facts. Comment `/slipway plan` to refresh them.'
 }
 
 /**

@@ -47,7 +47,7 @@ export async function cancelJob(
   const id = cluster?.job
   const stored = id === undefined ? undefined : (await app.store.get<JobDocument>(keys.job(id)))?.value
   if (!cluster || id === undefined || !stored || !['waiting', 'queued', 'running'].includes(stored.job.state))
-    return 'had no waiting or running job.'
+    return 'no run was waiting or in progress.'
   const now = await app.store.now()
   const { document } = await updateDocument<JobDocument>(
     app.store,

@@ -3,6 +3,7 @@ import type { Job } from '../../core/model/job.ts'
 import { inlineCode, plainText } from '../../core/report/escape.ts'
 import { offlineSince } from '../../core/report/offline-runner.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
+import { destroysCluster } from '../jobs/evaluate-policy.ts'
 import type { JobDocument } from '../state/documents.ts'
 
 /** What a command made of a job. It is in the past tense, so that it stays true while the job goes on. */
@@ -18,24 +19,26 @@ export function describeOutcome(document: JobDocument): string {
 }
 
 /** A job's state in one sentence. */
-export function describeJob({ job }: JobDocument): string {
+export function describeJob({ job, plan }: JobDocument): string {
   switch (job.state) {
     case 'waiting':
-      return `is waiting: ${plainText(job.why.what)}.`
+      return `the run is waiting: ${plainText(job.why.what)}.`
     case 'queued':
-      return 'is queued.'
+      return 'the run is queued.'
     case 'running':
       return job.progress.total === 0
-        ? `has started on ${inlineCode(job.runner)}.`
-        : `is running on ${inlineCode(job.runner)}, ${job.progress.done.length} of ${job.progress.total} steps done.`
+        ? `the run has started on ${inlineCode(job.runner)}.`
+        : `the run is in progress on ${inlineCode(job.runner)}, ${job.progress.done.length} of ${job.progress.total} steps done.`
     case 'stopped':
-      return `failed: ${plainText(job.problem.what)}.`
+      return `the run failed: ${plainText(job.problem.what)}.`
     case 'succeeded':
-      return 'is up to date with the default branch.'
+      return plan && destroysCluster(plan)
+        ? 'the cluster was destroyed.'
+        : 'the cluster is up to date with the default branch.'
     case 'cancelled':
-      return `was cancelled by ${plainText(job.by)}.`
+      return `the run was cancelled by ${plainText(job.by)}.`
     case 'superseded':
-      return 'was superseded by a newer merge.'
+      return 'the run was superseded by a newer merge.'
     default:
       return job satisfies never
   }
@@ -45,5 +48,5 @@ export function describeRunning(job: Extract<Job, { state: 'running' }>, now: In
   const since = offlineSince(job, Date.parse(now))
   if (since === undefined) return 'the run had already started.'
   const runner = inlineCode(job.runner)
-  return `is assigned to runner ${runner}, which has been offline since ${formatTime(since, Date.parse(now))}. Restart that runner, or comment \`/slipway cancel\` and then \`/slipway apply\`.`
+  return `the run is assigned to runner ${runner}, which has been offline since ${formatTime(since, Date.parse(now))}. Restart that runner, or comment \`/slipway cancel\` and then \`/slipway apply\`.`
 }

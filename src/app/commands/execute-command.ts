@@ -69,7 +69,7 @@ export async function executeCommand(
     if (!cluster?.wanted || cluster.orphaned) {
       replies.push(
         pull?.state === 'open'
-          ? `${inlineCode(name)}: is not merged yet. Merge this ${requestTerm(repo)} to run its plan.`
+          ? `${inlineCode(name)}: this ${requestTerm(repo)} is not merged yet. Merge it to run its plan.`
           : `${inlineCode(name)}: there is no such cluster on the default branch.`,
       )
       continue
@@ -92,7 +92,7 @@ async function executeForCluster(
   const state = stored?.value.job.state
   switch (kind) {
     case 'status':
-      if (!stored) return 'has no job yet.'
+      if (!stored) return 'there is no run yet.'
       return stored.value.job.state === 'running' && stored.value.job.leaseUntil <= (await app.store.now())
         ? describeRunning(stored.value.job, await app.store.now())
         : describeJob(stored.value)

@@ -1,6 +1,7 @@
 import { isFailure, type RolloutState, rolloutState } from '../../core/health/rollout-record.ts'
 import { shorten } from '../../core/report/escape.ts'
 import { fit } from '../../core/report/fit.ts'
+import { asMerged } from '../../core/report/plan.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
 import { alreadyFailingNote, rolloutComment, rolloutHeadline, rolloutTitle } from '../../core/report/rollout.ts'
 import type { Check, DeploymentState, RepoRef } from '../../ports/forge.ts'
@@ -72,7 +73,8 @@ export async function publishRollout(
  * are already failing. `undefined` if there is nothing to say.
  */
 export async function planWithRollouts(app: App, pull: PullRequestDocument): Promise<string | undefined> {
-  const { comment, state, deletions } = pull
+  const { state, deletions } = pull
+  const comment = state === 'merged' && pull.comment !== undefined ? asMerged(pull.comment) : pull.comment
   const notes = state === 'open' ? await failureNotes(app, pull) : await headlines(app, pull)
   if (notes.length === 0) return comment
   const plan = comment === undefined ? [] : [comment]

@@ -61,6 +61,7 @@ export async function runComment(
       ...(mismatches.length > 0 && { plannerMismatches: mismatches }),
       ...(plan && { steps: plan.steps }),
       ...(pending && { destroys: pending.destroys }),
+      destroyed: job.state === 'succeeded' ? plan?.destroys : undefined,
       ...(durations && { durations }),
       ...(facts && job.state === 'succeeded' && { facts }),
       ...(runnerSeen !== undefined && { runnerSeen }),

@@ -2,6 +2,7 @@ import { describeBackup } from '../../core/model/backup-state.ts'
 import { bundle, emptyAppsWarning } from '../../core/model/bundle.ts'
 import type { ManifestReview } from '../../core/gitops/manifest-review.ts'
 import type { ObjectsPreview } from '../../core/model/previews/preview.ts'
+import { durationSeconds } from '../../core/spec/notation.ts'
 import { describeKeyType } from '../../core/spec/key-type.ts'
 import { disruptsNodes, describeWindow } from '../../core/policy/maintenance-window.ts'
 import { stricter, whyMergeWaits } from '../../core/policy/policy.ts'
@@ -164,7 +165,8 @@ function nextOf(
     return { kind: 'blocked', why: 'The policy forbids destructive changes' }
   }
   const why = whyMergeWaits(rules, { ...plan, rootChanges })
-  if (why !== undefined) return { kind: 'merge-then-apply', why }
+  const coolingOffMs = plan.destroys.length > 0 ? durationSeconds(rules.destroy.coolingOff) * 1_000 : undefined
+  if (why !== undefined) return { kind: 'merge-then-apply', why, coolingOffMs }
   const window = facts && disruptsNodes(plan, facts.facts) ? spec?.upgrades.window : undefined
   return { kind: 'merge', ...(window && { window: describeWindow(window) }) }
 }

@@ -25,7 +25,7 @@ export async function rotateKeys(
   return replyFor(cluster, async () => {
     await requestRotation(app, repo, cluster, { kind: 'person', login, pull })
     const document = await rotationOf(app, repo, cluster)
-    return document ? describeRotation(document.rotation) : 'has no rotation yet.'
+    return document ? describeRotation(document.rotation) : 'there is no rotation yet.'
   })
 }
 
@@ -43,7 +43,7 @@ export async function rotateSecrets(
     const document = await identityRotationOf(app, repo, cluster)
     return document
       ? describeIdentityRotation(document.rotation, pullRequestPrefix(repo.forge))
-      : 'has no rotation yet.'
+      : 'there is no rotation yet.'
   })
 }
 

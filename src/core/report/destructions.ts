@@ -3,11 +3,18 @@ import { inlineCode, plainText } from './escape.ts'
 
 export type ListedDestruction = Pick<Destruction, 'kind' | 'name' | 'detail'>
 
-/** What an approval of a merged plan agrees to. Empty if the plan destroys nothing. */
-export function destructionList(destroys: readonly ListedDestruction[]): string {
+const VERBS = {
+  pending: { retention: 'Weakens', data: 'Destroys' },
+  done: { retention: 'Weakened', data: 'Destroyed' },
+} as const
+
+/** What an approval of a merged plan agrees to, or what its run did. Empty if the plan destroys nothing. */
+export function destructionList(destroys: readonly ListedDestruction[], state: keyof typeof VERBS = 'pending'): string {
+  const verbs = VERBS[state]
   return destroys
     .map(({ kind, name, detail }) => {
-      const what = kind === 'retention' ? 'Weakens volume retention' : `Destroys ${kind} ${inlineCode(name)}`
+      const what =
+        kind === 'retention' ? `${verbs.retention} volume retention` : `${verbs.data} ${kind} ${inlineCode(name)}`
       return `- **${what}:** ${plainText(detail)}`
     })
     .join('\n')

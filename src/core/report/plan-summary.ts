@@ -43,19 +43,25 @@ export function headline(
   }
   const replaced = plan.machines.filter(({ impact }) => impact === 'replace').length
   if (replaced > 0) parts.push(`${replaced} of them recreated`)
-  const leaving = plan.machines.filter(({ change }) => change === 'leaves').length
-  if (leaving > 0) parts.push(`${subject(leaving)} ${leaving === 1 ? 'leaves' : 'leave'}`)
-  const phrases = parts.filter((part) => part !== '')
-  if (phrases.length === 0) phrases.push('cluster-level changes only')
+  const leavers = plan.machines.filter(({ change }) => change === 'leaves').map(({ machine }) => machine)
+  const destroyed = plan.destroys.filter(({ kind }) => kind === 'machine' || kind === 'disk').map(({ name }) => name)
+  const [leaving, lost] = [leavers.length, destroyed.length]
   const destroysCluster = plan.destroys.some(({ kind }) => kind === 'cluster')
-  const lost = plan.destroys.filter(({ kind }) => kind === 'machine' || kind === 'disk').length
+  // Two counts of the same machines would read as twice as many.
+  const areSame = lost > 0 && lost === leaving && destroyed.every((name) => leavers.includes(name))
+  const andDestroyed = areSame ? ` and ${lost === 1 ? 'is' : 'are'} destroyed` : ''
+  if (leaving > 0 && !(areSame && destroysCluster))
+    parts.push(`${subject(leaving)} ${leaving === 1 ? 'leaves' : 'leave'}${andDestroyed}`)
+  const phrases = parts.filter((part) => part !== '')
+  if (phrases.length === 0 && !areSame) phrases.push('cluster-level changes only')
   const volumes = plan.destroys.filter(({ kind }) => kind === 'volume').length
   if (volumes > 0) phrases.push(`${count(volumes, 'volume')} ${volumes === 1 ? 'is' : 'are'} lost`)
   if (plan.destroys.some(({ kind }) => kind === 'retention')) phrases.push('volume retention is weakened')
   if (destroysCluster)
     phrases.push(lost === 0 ? 'the cluster is destroyed' : `the cluster is destroyed with ${count(lost, 'machine')}`)
   else if (lost === 0 && (beyond.losses === true || plan.destroys.length > 0)) phrases.push('no machine is destroyed')
-  else phrases.push(lost === 0 ? 'nothing is destroyed' : `${lost} ${lost === 1 ? 'is' : 'are'} destroyed`)
+  else if (!areSame)
+    phrases.push(lost === 0 ? 'nothing is destroyed' : `${lost} ${lost === 1 ? 'is' : 'are'} destroyed`)
   return [...upgradePhrase(plan.machines), ...(beyond.maintenance ? [beyond.maintenance] : []), ...phrases].join(', ')
 }
 

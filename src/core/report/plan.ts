@@ -38,8 +38,8 @@ import {
 export type Next =
   /** Merging applies the plan, within the maintenance window if there is one: `from 22:00 to 04:00 UTC`. */
   | { readonly kind: 'merge'; readonly window?: string }
-  /** After the merge, a user with write permission must comment `/slipway apply`. */
-  | { readonly kind: 'merge-then-apply'; readonly why: string }
+  /** After the merge, a user with write permission must comment `/slipway apply`. A destructive run then waits. */
+  | { readonly kind: 'merge-then-apply'; readonly why: string; readonly coolingOffMs?: number | undefined }
   /** Merging does not apply the plan. */
   | { readonly kind: 'blocked'; readonly why: string }
   /** The pull request comes from a fork and was planned without facts. */
@@ -129,6 +129,14 @@ export function reportPlan(report: PlanReport): string {
     }),
     report.limit,
   )
+}
+
+/**
+ * A stored plan comment as it is shown after the merge, when its `Next:` paragraphs no longer apply. The replacement is
+ * shorter than any of them, so the comment stays within its size limit.
+ */
+export function asMerged(comment: string): string {
+  return comment.replaceAll(/^\*\*Next:\*\* .*/gm, '**Merged.** Any run has its own comment.')
 }
 
 /** The title of a cluster's section. */
@@ -482,8 +490,8 @@ function nextAfterApproval({ plan, next, bundle, manifests, existing }: ClusterP
         : `merge this ${noun} to apply the plan. It restarts or drains machines, so it starts in the maintenance window (${next.window}). Comment \`/slipway apply\` to start it sooner.`
     case 'merge-then-apply':
       if (plan?.destroys.some(({ kind }) => kind === 'cluster') === true)
-        return `merge this ${noun}, then each approver that the policy requires must comment \`/slipway destroy ${plan.cluster}\`. Merging is not enough because ${plainText(next.why, MAX_CLUSTER_TEXT)}.`
-      return `merge this ${noun}, then comment \`/slipway apply\`. Merging is not enough because ${plainText(next.why, MAX_CLUSTER_TEXT)}.`
+        return `merge this ${noun}, then each approver that the policy requires must comment \`/slipway destroy ${plan.cluster}\`. ${whyAndWhen(next)}`
+      return `merge this ${noun}, then comment \`/slipway apply\`. ${whyAndWhen(next)}`
     case 'blocked':
       return `${plainText(next.why)}. Merging does not apply this plan.`
     case 'fork':
@@ -491,6 +499,13 @@ function nextAfterApproval({ plan, next, bundle, manifests, existing }: ClusterP
     default:
       return next satisfies never
   }
+}
+
+function whyAndWhen({ why, coolingOffMs = 0 }: Extract<Next, { kind: 'merge-then-apply' }>): string {
+  const reason = `Merging is not enough because ${plainText(why, MAX_CLUSTER_TEXT)}.`
+  return coolingOffMs === 0
+    ? reason
+    : `${reason} The run starts after a cooling-off time of ${formatDuration(coolingOffMs)} from the last approval; until then, \`/slipway cancel\` stops it.`
 }
 
 function footer(

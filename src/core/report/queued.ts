@@ -32,8 +32,9 @@ export function queuedSection(queued: QueuedChange, prefix: PullRequestPrefix, n
   const other = pull === undefined ? 'An earlier run' : `The run of ${prefix}${pull}`
   const { done, total } = job.progress
   const since = offlineSince(job, now)
+  const steps = total === 0 ? '' : `, with ${done.length} of ${Math.max(total, done.length)} steps done`
   if (since === undefined)
-    return `### ${inlineCode(cluster)}: waiting\n\n${other} is in progress on runner ${inlineCode(job.runner)}, with ${done.length} of ${Math.max(total, done.length)} steps done. This run starts automatically afterwards.`
+    return `### ${inlineCode(cluster)}: waiting\n\n${other} is in progress on runner ${inlineCode(job.runner)}${steps}. This run starts automatically afterwards.`
   return [
     `### ${inlineCode(cluster)}: waiting, runner ${inlineCode(job.runner)} offline since ${formatTime(since, now)}`,
     `${other} must finish first, but its runner went offline.`,

@@ -44,6 +44,8 @@ export interface ClusterRunReport extends RunRecord {
   readonly steps?: readonly Omit<PlannedStep, 'step'>[]
   /** What the plan is still to destroy. */
   readonly destroys?: readonly ListedDestruction[]
+  /** What the run has destroyed, once it has succeeded. */
+  readonly destroyed?: readonly ListedDestruction[] | undefined
   /** Step durations measured in earlier runs, the same that the plan comment used. */
   readonly durations?: StepDurations
   /** The facts that the runner reported at the end. */
@@ -94,7 +96,7 @@ export function reportRun(report: RunReport): string {
 
 /** The state of a run in one line, e.g. `running, 9 of 23 steps, about 8 minutes left`. */
 function runTitle(
-  run: Pick<ClusterRunReport, 'job' | 'steps' | 'durations' | 'runnerSeen' | 'runners'>,
+  run: Pick<ClusterRunReport, 'job' | 'steps' | 'destroyed' | 'durations' | 'runnerSeen' | 'runners'>,
   now: number,
 ): string {
   const { job } = run
@@ -111,17 +113,24 @@ function runTitle(
         ? `stopping, ${done(job.progress)}`
         : `running, ${done(job.progress)}${timeLeft(run, job.progress)}`
     case 'stopped':
-      return `failed after ${done(job.progress)}`
+      return `failed ${howFar(job.progress)}`
     case 'succeeded':
       if (run.steps?.length === 0) return 'done on the runner, which had no steps'
-      return `done, ${count(job.progress.total, 'step')}${totalDuration(job.progress)}`
+      return `done, ${destroyedPhrase(run.destroyed ?? [])}${count(job.progress.total, 'step')}${totalDuration(job.progress)}`
     case 'cancelled':
-      return `cancelled after ${done(job.progress)}`
+      return `cancelled ${howFar(job.progress)}`
     case 'superseded':
       return 'superseded by a newer plan'
     default:
       return job satisfies never
   }
+}
+
+/** The part of a title that names what is gone, with the comma that follows it. */
+function destroyedPhrase(destroyed: readonly ListedDestruction[]): string {
+  if (destroyed.some(({ kind }) => kind === 'cluster')) return 'cluster destroyed, '
+  const machines = destroyed.filter(({ kind }) => kind === 'machine').length
+  return machines === 0 ? '' : `${count(machines, 'machine')} destroyed, `
 }
 
 function section(run: ClusterRunReport, now: number, full: boolean, prefix: PullRequestPrefix): string {
@@ -147,8 +156,8 @@ function pastRun(subject: string, record: RunRecord, full: boolean, prefix: Pull
     job.state === 'succeeded'
       ? `completed ${count(progress.total, 'step')}${totalDuration(progress)}.`
       : job.state === 'cancelled'
-        ? `was cancelled by ${plainText(job.by)} after ${done(progress)}.`
-        : `stopped after ${done(progress)}${job.state === 'stopped' ? `: ${sentence(job.problem)}` : '.'}`
+        ? `was cancelled by ${plainText(job.by)} ${howFar(progress)}.`
+        : `stopped ${howFar(progress)}${job.state === 'stopped' ? `: ${sentence(job.problem)}` : '.'}`
   const resolved = successor ? ` ${resolution(job, successor, prefix)}` : ''
   const details = [
     ...(job.state === 'succeeded' ? job.notes.map((note) => plainText(note, MAX_PROBLEM_TEXT)) : []),
@@ -202,6 +211,7 @@ function currentRun(run: ClusterRunReport, now: number, full: boolean, prefix: P
       if (run.steps?.length === 0) parts.push(ENGINE_APPLIES)
       parts.push(
         [
+          ...(run.destroyed?.length ? [destructionList(run.destroyed, 'done')] : []),
           ...(run.steps?.length === 0 ? [] : (run.result ?? (facts ? resultRows(cluster, facts) : []))),
           ...job.notes.map((note) => `- ${plainText(note, MAX_PROBLEM_TEXT)}`),
         ].join('\n'),
@@ -278,7 +288,7 @@ function offlineParagraphs({ runners, holderRevoked = false }: ClusterRunReport,
       ? `${restart} Otherwise ${theOthers} ${takesOver}.`
       : `${restart} No other runner is enrolled.`
   return [
-    `${done(progress)} are done${interrupted.length === 0 ? '' : `. In progress: ${interrupted.join(', ')}`}. Interrupted steps are checked before the run resumes.`,
+    `${progress.total === 0 ? 'No step has started' : `${done(progress)} are done`}${interrupted.length === 0 ? '' : `. In progress: ${interrupted.join(', ')}`}. Interrupted steps are checked before the run resumes.`,
     `**Next:** ${recovery} To abandon the run, comment \`/slipway cancel\`. Completed steps are kept.`,
   ]
 }
@@ -364,9 +374,11 @@ function failureParagraphs(
   const ignore = failures.some((one) => one.problem.code === WORKLOADS_UNHEALTHY)
     ? ' To go on without these workloads, comment `/slipway apply --ignore-unhealthy`.'
     : ''
+  const kept =
+    completed === 0 ? '' : `The ${count(completed, 'completed step')} ${completed === 1 ? 'is' : 'are'} kept.`
   return [
     ...lines,
-    `${completed === 0 ? 'No step was completed' : `The ${count(completed, 'completed step')} ${completed === 1 ? 'is' : 'are'} kept`}.${remaining}`,
+    `${kept}${remaining}`.trim(),
     `**Next:** ${nextAfterFailure(first, `merge a ${pullRequestNoun(prefix)} that reverts the change.`)}${ignore}`,
   ]
 }
@@ -462,6 +474,11 @@ function next({ remedy }: ProblemFields, otherwise: string): string {
 
 function done({ done: finished, total }: Progress): string {
   return `${finished.length} of ${count(Math.max(total, finished.length), 'step')}`
+}
+
+/** Where a run ended. A run that ends early may not have reported its number of steps. */
+function howFar(progress: Progress): string {
+  return progress.done.length === 0 ? 'before any step was completed' : `after ${done(progress)}`
 }
 
 function timeLeft({ steps, durations }: Pick<ClusterRunReport, 'steps' | 'durations'>, progress: Progress): string {

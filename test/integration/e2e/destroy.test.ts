@@ -52,7 +52,8 @@ describe.each(['gitlab', 'github'] as const)('destroying a cluster on %s', (forg
 
     await site.forge.comment(REPOSITORY, pull.number, 'grace', '/slipway destroy home')
     const run = await site.run(pull, (body) => /### .*: (done|failed)/.test(body))
-    expect(run).toContain('### `home`: done')
+    expect(run).toContain('### `home`: done, cluster destroyed')
+    expect(run).toContain('**Destroyed machine `w-1`:**')
     expect(vmids()).toEqual([448])
     expect(before.map((title) => title.replace(/ [^ ]*$/, ''))).toEqual(['slipway runner', 'slipway/home'])
     expect(await titles()).toEqual(before.slice(0, 1))

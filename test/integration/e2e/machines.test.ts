@@ -87,7 +87,7 @@ describe.each(selectForges('gitlab'))('limits on changes to machines, on %s', (f
       .replace('      disk: 40GiB\n', '      disk: 40GiB\n      labels: { homelab/shelf: top }\n')
     const pull = await site.openPullRequest({ [FILE]: spec })
     const plan = await site.plan(pull)
-    expect(plan).toContain('1 machine leaves, 1 is destroyed')
+    expect(plan).toContain('1 machine leaves and is destroyed')
     expect(plan).toContain('(100 GiB for scratch)')
     await runner.stop()
     site.allow({ destroys: 1, impact: 'data-loss' })

@@ -96,7 +96,7 @@ describe.each(['github', 'gitlab'] as const)('pull requests on %s', (kind) => {
     const answer = (part: string) => site.run(pull!, (body) => body.includes(part))
 
     await say('ada', 'Let us see.\n/slipway status')
-    await site.reply(pull!, '`home`: is queued.')
+    await site.reply(pull!, '`home`: the run is queued.')
 
     await site.forge.grant(REPOSITORY, 'mallory', 'read')
     const before = (await comments(number)).length
@@ -115,7 +115,7 @@ describe.each(['github', 'gitlab'] as const)('pull requests on %s', (kind) => {
       'accepts `plan`, `apply`, `apply --ignore-unhealthy`, `status`, `cancel` and `rotate keys|age-key|credentials`',
     )
     await say('ada', '/slipway cancel home')
-    expect(await answer('cancelled')).toContain('### `home`: cancelled after 0 of')
+    expect(await answer('cancelled')).toContain('### `home`: cancelled before any step was completed')
     await say('ada', '/slipway apply')
     await answer('### `home`: queued')
   })

@@ -3,7 +3,7 @@ import { deriveCluster } from '../../../src/app/repository/derive-cluster.ts'
 import { applied } from '../core/plan-spec.ts'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { harness, homeSpec } from './harness.ts'
-import { jobOf, merged, openAndPlan } from './scenario.ts'
+import { jobOf, openAndPlan } from './scenario.ts'
 
 const HOUR_MS = 3_600_000
 /** The clock is at Saturday, 12:00. */
@@ -22,13 +22,16 @@ async function restarting(window: string) {
   await runner.facts(facts)
   h.forge.merge(first)
   await h.hint({ kind: 'pull-changed', number: first })
-  const number = await merged(h, { spec: spec.replace('memory: 8GiB', 'memory: 16GiB'), branch: 'larger' })
+  const number = await openAndPlan(h, { spec: spec.replace('memory: 8GiB', 'memory: 16GiB'), branch: 'larger' })
+  const reviewed = h.forge.comments.get(`${number}/plan`)
+  h.forge.merge(number)
+  await h.hint({ kind: 'pull-changed', number })
   return {
     h,
     runner,
     facts,
     number,
-    comment: (topic: 'plan' | 'run') => h.forge.comments.get(`${number}/${topic}`),
+    comment: (topic: 'plan' | 'run') => (topic === 'plan' ? reviewed : h.forge.comments.get(`${number}/run`)),
     after: async (ms: number) => {
       h.advance(ms)
       await h.drain()

@@ -79,7 +79,10 @@ test("a fork's change to an existing cluster shows the difference of the files, 
 
 test('a cluster that no runner has inspected is not simply told to merge', async () => {
   const h = await harness()
-  expect(commentOf(h, await merged(h))).toContain('**Next:** run `slipway doctor`')
+  const first = await openAndPlan(h)
+  expect(commentOf(h, first)).toContain('**Next:** run `slipway doctor`')
+  h.forge.merge(first)
+  await h.hint({ kind: 'pull-changed', number: first })
   const number = await openAndPlan(h, { branch: 'grow', spec: homeSpec(['w-1', 'w-2']) })
   expect(commentOf(h, number)).toContain('**Next:** wait until a runner has inspected')
 })
@@ -160,4 +163,16 @@ test("a fork's change to an app is shown field by field", async () => {
   await h.hint({ kind: 'pull-changed', number })
   expect(titleOf(commentOf(h, number))).toBe('Deployment web changed (from a fork, not planned)')
   expect(visible(commentOf(h, number))).toContain('| Deployment `default/web` | replicas `1` → `3` |')
+})
+
+test('a destructive plan names the cooling-off time, and after the merge no longer asks for a merge', async () => {
+  const { h, propose, comment } = await running(homeSpec(['w-1', 'w-2']))
+  expect(await comment(homeSpec(['w-1', 'w-2', 'w-3']))).not.toContain('cooling-off')
+  const number = await propose(homeSpec(['w-1']))
+  expect(titleOf(commentOf(h, number))).toBe('1 machine leaves and is destroyed')
+  expect(commentOf(h, number)).toMatch(/\*\*Next:\*\* merge .* cooling-off time of 10 min/)
+  h.forge.merge(number)
+  await h.hint({ kind: 'pull-changed', number })
+  expect(commentOf(h, number)).toMatch(/\*\*Destroys `w-2`.*\*\*Merged\.\*\*/s)
+  expect(commentOf(h, number)).not.toContain('Next:')
 })

@@ -48,7 +48,7 @@ describe('a pull request that was merged before the app planned it', () => {
     const comment = h.forge.comments.get(`${number}/run`)
     expect(comment).toContain(NOT_REVIEWED)
     expect(comment).toContain('/slipway apply')
-    expect(await say(h, number, '/slipway status')).toContain('`home`: is waiting')
+    expect(await say(h, number, '/slipway status')).toContain('`home`: the run is waiting')
     await say(h, number, '/slipway apply')
     expect(await jobOf(h)).toMatchObject({ state: 'queued' })
   })

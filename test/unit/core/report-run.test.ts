@@ -151,6 +151,24 @@ describe('the run comment', () => {
     expect(comment({ order, state: 'superseded', byJob: 'job-2' })).toContain('superseded by a newer plan')
   })
 
+  test('counts no steps for a run that ended before it had any', () => {
+    const problem = { code: 'job.refused', what: 'runner.yaml denies it', retry: 'never' } as const
+    const text = comment({ order, state: 'stopped', problem, progress: noProgress })
+    expect(text).toContain('### `home`: failed before any step was completed')
+    expect(text).not.toContain('0 of')
+  })
+
+  test('says what a finished run has destroyed', () => {
+    const job: Job = { order, state: 'succeeded', progress: progress(22), notes: [] }
+    const machine = { kind: 'machine', name: 'w-2', detail: 'VM 403' } as const
+    expect(comment(job, { destroyed: [machine] })).toMatch(
+      /: done, 1 machine destroyed, 22 steps.*\*\*Destroyed machine `w-2`:\*\* VM 403/s,
+    )
+    expect(comment(job, { destroyed: [{ kind: 'cluster', name: 'home', detail: 'all' }, machine] })).toContain(
+      ': done, cluster destroyed, 22 steps',
+    )
+  })
+
   test('stays within the size limit with a thousand steps', () => {
     const steps = Array.from({ length: 1000 }, (_, n) => ({
       step: `prepare-host/n-${n}`,
