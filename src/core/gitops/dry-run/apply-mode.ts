@@ -5,7 +5,10 @@ import type { EngineName } from '../../spec/cluster-spec.ts'
 
 export interface ApplyMode {
   readonly manager: string
-  /** Otherwise the client computes a patch, and fields that Git no longer has are removed whoever owns them. */
+  /**
+   * True for server-side apply. With client-side apply, a field that was removed from Git is removed from the object,
+   * even if another field manager has set it too.
+   */
   readonly serverSide: boolean
   /** It deletes and creates an object whose update is invalid. */
   readonly recreates: boolean
