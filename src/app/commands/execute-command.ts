@@ -69,7 +69,7 @@ export async function executeCommand(
     if (!cluster?.wanted || cluster.orphaned) {
       replies.push(
         pull?.state === 'open'
-          ? `${inlineCode(name)}: this ${requestTerm(repo)} is not merged yet. Merge it to run its plan.`
+          ? `${inlineCode(name)}: the change is not merged yet. Merge this ${requestTerm(repo)} to run its plan.`
           : `${inlineCode(name)}: there is no such cluster on the default branch.`,
       )
       continue

@@ -222,7 +222,8 @@ describe('webhooks', () => {
     await h.hint(hint, 'd2')
     await h.hint({ kind: 'branch-pushed', branch: 'main', commit }, 'd4')
     expect(await jobOf(h)).toEqual(job)
-    expect(h.forge.writes.slice(writes)).toEqual([])
+    // The first of them tells of the merge, which the plan comment then shows.
+    expect(h.forge.writes.slice(writes)).toEqual([expect.stringContaining(`${number}/plan`)])
   })
 
   test('processed concurrently leave one comment and one commit', async () => {
