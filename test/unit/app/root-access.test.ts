@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { emptyFacts, enrolled } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
-import { jobOf, merged } from './scenario.ts'
+import { jobOf, merged, pullRequestOf } from './scenario.ts'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl mallory'
 const RECIPIENT = `age1${'q'.repeat(58)}`
@@ -25,7 +25,7 @@ test.each([
   const h = await existing()
   const number = await merged(h, { spec })
   expect(h.forge.comments.get(`${number}/plan`)).toContain(named)
-  expect(h.forge.comments.get(`${number}/plan`)).toContain('then comment `/slipway apply`')
+  expect((await pullRequestOf(h, number))?.comment).toContain('then comment `/slipway apply`')
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { what: expect.stringContaining(named) } })
   await h.hint({ kind: 'comment-added', number, commentId: h.forge.say(number, 'ada', '/slipway apply') })
   expect(await jobOf(h)).toMatchObject({ state: 'queued' })
@@ -35,7 +35,7 @@ test('a second merge does not carry an unapproved mirror with it', async () => {
   const h = await existing()
   await merged(h, { spec: `${homeSpec()}${MIRROR}` })
   const number = await merged(h, { spec: `${homeSpec(['w-1', 'w-2'])}${MIRROR}`, branch: 'more' })
-  expect(h.forge.comments.get(`${number}/plan`)).toContain('then comment `/slipway apply`')
+  expect((await pullRequestOf(h, number))?.comment).toContain('then comment `/slipway apply`')
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'policy.merge' } })
 })
 
@@ -48,7 +48,7 @@ test('a mirror that a run has used does not hold back later merges', async () =>
   await runner.poll()
   expect(await jobOf(h)).toMatchObject({ state: 'running' })
   const next = await merged(h, { spec: `${homeSpec(['w-1', 'w-2'])}${MIRROR}`, branch: 'more' })
-  expect(h.forge.comments.get(`${next}/plan`)).toContain('merge this pull request to apply the plan')
+  expect((await pullRequestOf(h, next))?.comment).toContain('merge this pull request to apply the plan')
   const removal = await merged(h, { spec: homeSpec(['w-1', 'w-2']), branch: 'less' })
-  expect(h.forge.comments.get(`${removal}/plan`)).toContain('then comment `/slipway apply`')
+  expect((await pullRequestOf(h, removal))?.comment).toContain('then comment `/slipway apply`')
 })
