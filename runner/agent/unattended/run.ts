@@ -5,6 +5,7 @@ import type { Plan } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import { listNames } from '../../../src/core/base/name-list.ts'
 import { windowAt } from '../../../src/core/policy/maintenance-window.ts'
+import { zoneOffsets } from '../../../src/ports/zone-offsets.ts'
 import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { planUnattended, unlistedMachines } from '../../../src/core/unattended/plan.ts'
@@ -35,7 +36,7 @@ interface Run {
 /** When the maintenance window closes, in epoch milliseconds. `undefined` unless unattended updates may start now. */
 export function openUntil(spec: BuiltSpec | undefined, now: number): number | undefined {
   const window = spec?.upgrades.unattended === true ? spec.upgrades.window : undefined
-  const state = window && windowAt(window, now)
+  const state = window && windowAt(window, now, zoneOffsets)
   return state?.open === true ? state.until : undefined
 }
 

@@ -10,6 +10,7 @@ import { clusterChange } from '../../core/report/plan-summary.ts'
 import { addedRisk } from '../../core/policy/risk.ts'
 import type { MaintenanceWindow } from '../../core/spec/cluster-spec.ts'
 import { durationSeconds } from '../../core/spec/notation.ts'
+import { zoneOffsets } from '../../ports/zone-offsets.ts'
 import type { Review, DesiredState } from '../state/documents.ts'
 import type { LoadedPolicy } from '../repository/policy.ts'
 
@@ -101,10 +102,10 @@ function evaluateRules(
 }
 
 function evaluateWindow(window: MaintenanceWindow, current: Instant): PolicyDecision {
-  const state = windowAt(window, Date.parse(current))
+  const state = windowAt(window, Date.parse(current), zoneOffsets)
   if (state.open) return { run: true, turnsAt: new Date(state.until).toISOString() }
   const from = new Date(state.from).toISOString()
-  const start = formatInWindowZone(window, state.from)
+  const start = formatInWindowZone(window, state.from, zoneOffsets)
   const what = `nodes are restarted or drained only in the maintenance window, which opens at ${start}`
   const rest = { remedy: 'The run starts automatically then. Comment "/slipway apply" to run it now.' }
   return { ...wait('plan.window', what, rest), turnsAt: from }

@@ -1,4 +1,4 @@
-import { isTimeZone } from '../../core/base/time-zone.ts'
+import { isTimeZone } from '../../core/base/time-zone-names.ts'
 
 const DAYS = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday']
 const DAY_MINUTES = 24 * 60

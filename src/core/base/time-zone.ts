@@ -1,20 +1,10 @@
 // Wall-clock times in IANA time zones. A `wall` time is the epoch milliseconds at which a clock in UTC shows that time.
 import { DAY_MS, MINUTE_MS } from './duration.ts'
 
-/** Intl also accepts abbreviations, and reads them in surprising ways: `BST` is Bangladesh, and `EST` has no summer time. */
-const ZONE_NAME = /^(?:UTC|[A-Za-z]+(?:\/[\w+-]+){1,2})$/
+/** For a time zone, returns how far its clock is ahead of UTC at an instant. All in milliseconds. */
+export type ZoneOffsets = (timeZone: string) => (instant: number) => number
 
-/** True for `UTC` and for a known name such as `Europe/Berlin`. */
-export function isTimeZone(name: string): boolean {
-  try {
-    return ZONE_NAME.test(name) && Number.isFinite(zoneClock(name).wallAt(0))
-  } catch (error) {
-    if (error instanceof RangeError) return false
-    throw error
-  }
-}
-
-export interface ZoneClock {
+interface ZoneClock {
   /** What the clock shows at an instant in epoch milliseconds. */
   wallAt(instant: number): number
   /**
@@ -24,14 +14,8 @@ export interface ZoneClock {
   reaches(wall: number): number
 }
 
-/** It depends on the runtime's time zone database, and never on the machine's own zone or locale. */
-export function zoneClock(timeZone: string): ZoneClock {
-  if (timeZone === 'UTC') return { wallAt: (instant) => instant, reaches: (wall) => wall }
-  const format = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' })
-  const offsetAt = (instant: number): number => {
-    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(format.format(instant)) ?? []
-    return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * MINUTE_MS
-  }
+export function zoneClock(timeZone: string, offsets: ZoneOffsets): ZoneClock {
+  const offsetAt = offsets(timeZone)
   const wallAt = (instant: number): number => instant + offsetAt(instant)
   return {
     wallAt,

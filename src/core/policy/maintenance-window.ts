@@ -1,6 +1,6 @@
 import { DAY_MS, MINUTE_MS } from '../base/duration.ts'
 import { instantAt } from '../base/instant.ts'
-import { zoneClock } from '../base/time-zone.ts'
+import { zoneClock, type ZoneOffsets } from '../base/time-zone.ts'
 import type { Facts } from '../model/facts.ts'
 import type { Plan } from '../model/plan.ts'
 import type { MaintenanceWindow } from '../spec/cluster-spec.ts'
@@ -27,8 +27,9 @@ const SEARCH_DAYS = 16
 export function windowAt(
   { days, from, to, timeZone = 'UTC' }: MaintenanceWindow,
   now: number,
+  offsets: ZoneOffsets,
 ): { readonly open: true; readonly until: number } | { readonly open: false; readonly from: number } {
-  const clock = zoneClock(timeZone)
+  const clock = zoneClock(timeZone, offsets)
   const [opensMs, toMs] = [minutes(from) * MINUTE_MS, minutes(to) * MINUTE_MS]
   const closesMs = toMs > opensMs ? toMs : toMs + DAY_MS
   const yesterday = (Math.floor(clock.wallAt(now) / DAY_MS) - 1) * DAY_MS
@@ -46,8 +47,12 @@ export function describeWindow({ days, from, to, timeZone = 'UTC' }: Maintenance
 }
 
 /** An instant in the window's time zone: `2026-11-21 22:30 Europe/Berlin`. */
-export function formatInWindowZone({ timeZone = 'UTC' }: MaintenanceWindow, instant: number): string {
-  const wall = instantAt(zoneClock(timeZone).wallAt(instant))
+export function formatInWindowZone(
+  { timeZone = 'UTC' }: MaintenanceWindow,
+  instant: number,
+  offsets: ZoneOffsets,
+): string {
+  const wall = instantAt(zoneClock(timeZone, offsets).wallAt(instant))
   return `${wall.slice(0, 10)} ${wall.slice(11, 16)} ${timeZone}`
 }
 

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
-import { isTimeZone } from '../../../src/core/base/time-zone.ts'
+import { isTimeZone } from '../../../src/core/base/time-zone-names.ts'
 import { noFacts, type Facts } from '../../../src/core/model/facts.ts'
 import { disruptsNodes, windowAt } from '../../../src/core/policy/maintenance-window.ts'
+import { zoneOffsets } from '../../../src/ports/zone-offsets.ts'
 import { applied, homeSpec, planOf } from './plan-spec.ts'
 
 const WEEK = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'] as const
@@ -50,7 +51,7 @@ test.each([
   [sundays('00:00', '02:00', 'America/Santiago'), '2026-09-06T03:59', 'from 2026-09-06T04:00'],
   [sundays('02:15', '04:00', 'Australia/Lord_Howe'), '2026-10-03T12:00', 'from 2026-10-03T15:30'],
 ] as const)('%o at %s: %s', (window, now, expected) => {
-  const state = windowAt(window, Date.parse(`${now}:00Z`))
+  const state = windowAt(window, Date.parse(`${now}:00Z`), zoneOffsets)
   const time = (at: number): string => new Date(at).toISOString().slice(0, 16)
   expect(state.open ? `until ${time(state.until)}` : `from ${time(state.from)}`).toBe(expected)
 })

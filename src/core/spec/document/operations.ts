@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { isTimeZone } from '../../base/time-zone.ts'
+import { isTimeZone } from '../../base/time-zone-names.ts'
 import { DEFAULT_DRILL } from '../cluster-spec.ts'
 import {
   ageRecipient,
@@ -217,7 +217,7 @@ export const upgrades = z
         ),
         timeZone: z
           .string()
-          .refine(isTimeZone, 'must be UTC or a name from `timedatectl list-timezones`, such as Europe/Berlin')
+          .refine(isTimeZone, 'must be UTC or the current IANA name of a place, such as Europe/Berlin')
           .optional()
           .describe('The IANA time zone of the days and times, such as `Europe/Berlin`. Without it, they are in UTC.'),
       })
