@@ -1,6 +1,6 @@
 import { type ClusterShape, STARTER_SHAPE, type VmSize } from '../../../templates/starters/cluster.ts'
 import { mebibytes } from '../../core/base/quantity.ts'
-import { MIN_CONTROL_PLANE, MIN_DISK_GIB, MIN_WORKER } from '../../core/providers/proxmox/validate.ts'
+import { MIN_CONTROL_PLANE, MIN_DISK_GIB, MIN_WORKER } from '../../core/catalog/machine-sizes.ts'
 import { spellingOf } from '../../core/spec/normalize/spelling.ts'
 import { size } from '../../core/spec/notation.ts'
 import { invalidOption } from './invalid-option.ts'
