@@ -107,7 +107,8 @@ const APP_LAYERS = [
   ['status', 'approvals'],
   ['repository', 'runners', 'deploy-keys', 'tasks'],
   ['state'],
-  ['app.ts', 'dashboard-links.ts', 'forge-terms.ts', 'permanent-problem.ts', 'problem-response.ts'],
+  ['dashboard-links.ts'],
+  ['app.ts', 'forge-terms.ts', 'permanent-problem.ts', 'problem-response.ts'],
 ]
 
 /** The directories of `runner`, from the top. */
