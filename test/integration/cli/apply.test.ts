@@ -1,6 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { storedSpec } from '../../../runner/agent/stored-spec.ts'
+import { readRunnerConfig } from '../../../runner/config.ts'
 import { IDENTITY_FILE, type RunnerIdentity } from '../../../runner/state/identity.ts'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
 import { clusterDirectory } from '../../../runner/state/file-keys.ts'
@@ -219,6 +221,12 @@ describe('slipway apply without the app', () => {
     expect(status).toBe(0)
     expect(machines()).toHaveLength(3)
     expect((await forge.deployKeys(REPOSITORY)).map(({ readOnly }) => readOnly)).toEqual([true])
+  })
+
+  test('stores the cluster file for maintenance', async () => {
+    const { folder } = repository
+    const { state } = readRunnerConfig(join(folder, 'runner.yaml'))
+    expect((await storedSpec(fileKeystore(state), 'home'))?.machines).toHaveLength(3)
   })
 
   test('a second run finds nothing to do, and so do plan and status', async () => {

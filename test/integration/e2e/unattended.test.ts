@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { appClient } from '../../../runner/agent/app-client.ts'
 import type { UpdateDependencies } from '../../../runner/agent/unattended/context.ts'
 import { updateTimer } from '../../../runner/agent/unattended/timer.ts'
@@ -17,6 +17,7 @@ import { actions } from '../../../runner/workflows/actions.ts'
 import { lanAccess } from '../../../runner/workflows/lan-access.ts'
 import { openLan } from '../../../runner/workflows/open-lan.ts'
 import { issue, readCa } from '../../../sim/kube/pki.ts'
+import { forgetMaintenance } from '../../../runner/state/maintenance.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { UpdatesStatus } from '../../../src/core/protocol/wire.ts'
 import { builtSpec } from '../../../src/core/spec/built-spec.ts'
@@ -24,6 +25,7 @@ import { newAgeKey } from '../../../src/secrets/age.ts'
 import { e2eEnvironment, type E2eEnvironment, FILE, REPOSITORY } from '../../e2e/environment.ts'
 import { collectedLog } from '../../support/collected-log.ts'
 import { acceleratedClock } from '../../support/fast-clock.ts'
+import { pauseCluster } from '../../support/maintenance.ts'
 import { slipway, temporaryRepository } from '../../unit/cli/console.ts'
 
 const HOUR_MS = 3_600_000
@@ -181,6 +183,14 @@ test('waits if another node is down', async () => {
   await site.until('w-2', async () => (await site.facts(specWith(''))).kubernetes?.nodes['w-2']?.ready || undefined)
 })
 
+test('does nothing in maintenance', async () => {
+  pauseCluster(site.keys)
+  onTestFinished(() => forgetMaintenance(site.keys, 'home'))
+  const before = store().read()
+  nextDayAt(3)
+  expect([await poll(), store().read()]).toEqual([[], before])
+})
+
 test('waits if the backup fails', async () => {
   const apply = () => Promise.reject(new Problem({ code: 'backup.no-space', what: 'the disk is full', retry: 'later' }))
   expect(await waitsFor({ actions: { ...actions, 'snapshot-etcd': { ...actions['snapshot-etcd'], apply } } })).toBe(
@@ -191,6 +201,14 @@ test('waits if the backup fails', async () => {
 test('starts no node if the window closes during the backup', async () => {
   nextDayAt(3)
   expect(await poll({}, () => void (now += 2 * HOUR_MS))).toEqual([BACKUP])
+})
+
+test('starts no node if maintenance begins during the backup', async () => {
+  onTestFinished(() => forgetMaintenance(site.keys, 'home'))
+  const backup = actions['snapshot-etcd']
+  const check: typeof backup.check = (...args) => backup.check(...args).finally(() => pauseCluster(site.keys))
+  nextDayAt(3)
+  expect(await poll({ actions: { ...actions, 'snapshot-etcd': { ...backup, check } } })).toEqual([BACKUP])
 })
 
 test('backs up, finishes the current node when the window closes, and applies no pending change', async () => {
