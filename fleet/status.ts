@@ -51,7 +51,7 @@ export function readFleetStatus(
   return { state: 'progressing', ...atCommit, ...messageField(ready?.message) }
 }
 
-/** True if Fleet has atCommit the newest commit and its job is current. */
+/** True if Fleet has fetched the newest commit and its job is current. */
 function isFetched(repo: KubeObject): boolean {
   const status = statusOf(repo)
   return wasPolled(repo) && text(status['gitJobStatus']) === 'Current' && status['pollingCommit'] === status['commit']
