@@ -1,4 +1,5 @@
 import { Problem } from '../../../src/core/base/problem.ts'
+import { SOPS_OPERATOR } from '../../../src/core/gitops/sops-operator.ts'
 import { decryptionSymptom, dependentsOf } from '../../../src/core/health/sops-secret.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { listSopsSecrets, sopsOperators } from '../../cluster/read-sops-secrets.ts'
@@ -12,6 +13,19 @@ export const KEY_IN_USE = 'rotation.key-in-use'
 /** The SopsSecrets that the cluster's age identities are for. Flux stores no ciphertext in the cluster. */
 export async function liveSopsSecrets(lan: ClusterLan): Promise<readonly KubeObject[]> {
   return lan.spec.gitops.engine === 'flux' ? [] : listSopsSecrets(await lan.kube())
+}
+
+/**
+ * Makes the kubelet update the operator's mounted identities now, which it does when a pod's annotation changes. Otherwise
+ * it takes up to 90 seconds, and the operator cannot decrypt what is merged sooner.
+ */
+export async function refreshOperatorIdentities(lan: ClusterLan, recipient: string): Promise<void> {
+  if (lan.spec.gitops.engine === 'flux') return
+  const kube = await lan.kube()
+  const { namespace } = SOPS_OPERATOR
+  const patch = { metadata: { annotations: { 'slipway.dev/age-recipient': recipient } } }
+  for (const { metadata } of await kube.list('v1', 'Pod', { namespace }))
+    await kube.patch({ apiVersion: 'v1', kind: 'Pod', namespace, name: metadata.name }, patch)
 }
 
 /**

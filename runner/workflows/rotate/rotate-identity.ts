@@ -10,7 +10,7 @@ import type { ClusterLan } from '../../lan/lan.ts'
 import { pending } from '../../clients/wait-for.ts'
 import { SOPS_OPERATOR_KIND } from '../../../src/core/gitops/sops-operator.ts'
 import { dependentsOf } from '../../../src/core/health/sops-secret.ts'
-import { KEY_IN_USE, liveSopsSecrets, sopsSecretObstacle } from './live-sops-secrets.ts'
+import { KEY_IN_USE, liveSopsSecrets, refreshOperatorIdentities, sopsSecretObstacle } from './live-sops-secrets.ts'
 import { pollRotation } from './poll-rotation.ts'
 
 const CONFIG = /(?:^|\/)\.sops\.yaml$/
@@ -49,6 +49,7 @@ export async function rotateIdentity(task: IdentityTask, lan: ClusterLan): Promi
       const isInUse = (recipient: string): Promise<boolean> => isUsedAtTip(mirror, recipient)
       const fresh = await lan.keys.nextAgeKey(rotation === undefined ? undefined : { rotation, isInUse })
       await applyEngineCredentials(lan, await lan.kube(), { sops: true, signal: task.signal })
+      await refreshOperatorIdentities(lan, fresh.recipient)
       return { kind: 'identity-added', old: (await lan.keys.ageKey()).recipient, fresh: fresh.recipient }
     }
     case 'seal-anew':

@@ -318,11 +318,17 @@ describe('the SopsSecrets in the cluster', () => {
     const keys = fileLanKeys(fileKeystore(directory), '77', 'home', systemClock)
     const [old, fresh] = [(await keys.ageKey()).recipient, (await keys.nextAgeKey()).recipient]
     const cluster = { secrets: [] as object[], replicas: 1, identities: await keys.ageIdentities() }
+    /** The pods that were patched, each with the identities that it then mounts. */
+    const refreshed: object[] = []
     const kube = {
       serves: async () => true,
       list: async (_: string, kind: string) =>
-        ({ SopsSecret: cluster.secrets, Deployment: [{ status: { availableReplicas: cluster.replicas } }] })[kind] ??
-        [],
+        ({
+          SopsSecret: cluster.secrets,
+          Deployment: [{ status: { availableReplicas: cluster.replicas } }],
+          Pod: [{ metadata: { name: 'operator' } }],
+        })[kind] ?? [],
+      patch: async (pod: object, patch: object) => refreshed.push({ ...pod, ...patch, identities: cluster.identities }),
       get: async () => ({ data: { keys: Buffer.from(cluster.identities).toString('base64') } }),
       async apply([secret]: readonly { readonly stringData: { readonly keys: string } }[]) {
         cluster.identities = secret!.stringData.keys
@@ -340,10 +346,21 @@ describe('the SopsSecrets in the cluster', () => {
     const spec = sampleSpec('argocd', undefined, true)
     const lan = { spec, keys, clock, engine, kube: async () => kube } as unknown as Lan
     const mirror = { fetch: async () => COMMIT, isAncestor: async () => true, filesWith: async () => [] }
-    const run = (act: 'await-applied' | 'drop-identity') =>
+    const run = (act: 'add-identity' | 'await-applied' | 'drop-identity') =>
       rotateIdentity({ act, old, fresh, commit: COMMIT, mirror: mirror as unknown as GitMirror, signal }, lan)
-    return { old, fresh, cluster, run, identities: () => cluster.identities.split('\n') }
+    return { old, fresh, cluster, refreshed, run, identities: () => cluster.identities.split('\n') }
   }
+
+  test("get a new identity at once, because the operator's pod is annotated after its Secret has changed", async () => {
+    const { fresh, cluster, refreshed, run } = await site()
+    const both = cluster.identities
+    cluster.identities = both.split('\n')[0]!
+    await run('add-identity')
+    const metadata = { annotations: { 'slipway.dev/age-recipient': fresh } }
+    expect(refreshed).toMatchObject([
+      { namespace: 'sops-secrets-operator', name: 'operator', metadata, identities: both },
+    ])
+  })
 
   test.each([{}, { suspend: true }])('keep the old identity while one with the spec %j needs it', async (spec) => {
     const { old, fresh, cluster, run, identities } = await site()
