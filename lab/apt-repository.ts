@@ -1,6 +1,6 @@
-import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, copyFileSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { runCommand } from './command.ts'
 
@@ -66,13 +66,15 @@ export async function newSigningKey(expires = '1d'): Promise<SigningKey> {
 export async function writeRepository(
   folder: string,
   suite: { readonly codename: string; readonly component: string } | undefined,
-  packages: readonly SmallPackage[],
+  packages: readonly (SmallPackage | { readonly file: string })[],
   key: SigningKey,
 ): Promise<void> {
   const below = suite === undefined ? 'all' : `pool/${suite.codename}`
   const pool = join(folder, below)
   mkdirSync(pool, { recursive: true })
-  for (const one of packages) await build(one, pool)
+  for (const one of packages)
+    if ('file' in one) copyFileSync(one.file, join(pool, basename(one.file)))
+    else await build(one, pool)
   const list = await runCommand('env', '-C', folder, 'apt-ftparchive', 'packages', below)
   const lists = suite === undefined ? folder : join(folder, 'dists', suite.codename)
   const index = suite === undefined ? lists : join(lists, suite.component, `binary-${await architecture()}`)

@@ -99,7 +99,9 @@ export function containerWorkarounds(kernel: string, groups: readonly string[], 
         mode: 0o644,
       },
       ...containerd(),
+      ...crio(),
       ...kubelet(groups.length > 0),
+      ...bpfFileSystem(),
       ...(existsSync(modules) ? [] : builtIn(kernel)),
     ],
     inside: [
@@ -160,6 +162,41 @@ printf 'version = 3\\n[plugins."io.containerd.cri.v1.runtime"]\\n  restrict_oom_
 }
 
 /**
+ * CRI-O asks for every capability for a privileged pod, and has no setting that limits OOM scores. A wrapper removes what
+ * the machine lacks; runc ignores a capability that it does not know. It is runc because crun rejects hybrid cgroups.
+ */
+function crio(): Workarounds['files'] {
+  const runc = String.raw`#!/bin/sh
+previous=
+for argument; do
+  case $previous in --bundle) file=$argument/config.json ;; --process) file=$argument ;; *) file= ;; esac
+  [ -z "$file" ] || sed -i -E 's/"CAP_SYS_(RESOURCE|TIME)"/"CAP_UNAVAILABLE"/g; s/("oomScoreAdj": *)-[0-9]+/\10/' "$file"
+  previous=$argument
+done
+exec /usr/libexec/crio/runc "$@"
+`
+  const script = `#!/bin/sh
+cat > /etc/crio/crio.conf.d/99-lab.conf <<CONF
+[crio.runtime]
+default_runtime = "lab"
+[crio.runtime.runtimes.lab]
+runtime_path = "/usr/local/sbin/lab-runc"
+runtime_root = "/run/runc"
+monitor_path = "/usr/libexec/crio/conmon"
+CONF
+`
+  return [
+    { path: 'usr/local/sbin/lab-runc', text: runc, mode: 0o755 },
+    { path: 'usr/local/sbin/lab-crio', text: script, mode: 0o755 },
+    {
+      path: 'etc/systemd/system/crio.service.d/lab.conf',
+      text: '[Service]\nExecStartPre=/usr/local/sbin/lab-crio\n',
+      mode: 0o644,
+    },
+  ]
+}
+
+/**
  * A kubelet drop-in that overrides its configuration: allow cgroup v1, and do not evict pods when the host's disk is
  * full.
  */
@@ -178,6 +215,29 @@ function kubelet(version1: boolean): Workarounds['files'] {
     {
       path: 'etc/systemd/system/kubelet.service.d/99-lab.conf',
       text: `[Service]\nExecStartPre=/etc/lab/collect-kubelet-drop-ins ${parts.join(' ')}\nExecStart=\nExecStart=/usr/bin/kubelet ${parts.join(' ')} --config-dir=/run/lab-kubelet.conf.d\n`,
+      mode: 0o644,
+    },
+  ]
+}
+
+/**
+ * Gives the machine its own bpffs for Cilium and Calico; systemd-nspawn's /sys is a read-only tmpfs without the mount point.
+ * It is done late, because udev would start if it found /sys writable at boot.
+ */
+function bpfFileSystem(): Workarounds['files'] {
+  const script = `#!/bin/sh -e
+[ ! -d /sys/fs/bpf ] || exit 0
+mount -o remount,bind,rw /sys
+mount -o remount,rw /sys
+mkdir /sys/fs/bpf
+mount -o remount,bind,ro /sys
+mount -t bpf bpf /sys/fs/bpf
+`
+  return [
+    { path: 'usr/local/sbin/lab-bpffs', text: script, mode: 0o755 },
+    {
+      path: 'etc/systemd/system/kubelet.service.d/98-lab-bpffs.conf',
+      text: '[Service]\nExecStartPre=/usr/local/sbin/lab-bpffs\n',
       mode: 0o644,
     },
   ]

@@ -206,7 +206,7 @@ function interfacesOf(list: readonly IpAddress[]): readonly GuestNetworkInterfac
  * Directories under /var/lib that bypass the overlay: overlays cannot be nested, and databases need a plain file
  * system.
  */
-const PLAIN = ['containerd', 'etcd', 'kubelet'] as const
+const PLAIN = ['containerd', 'containers', 'etcd', 'kubelet'] as const
 
 /**
  * The container has its own mount and PID namespaces and dies with its parent process. Even if the parent is killed,

@@ -4,6 +4,7 @@ import { artifactDirectory, artifactId, ensureArtifacts } from './artifacts/arti
 import { registryProgram } from './artifacts/registry.ts'
 import { runCommand } from './command.ts'
 import type { FolderOf, ImageSet } from './components/image-set.ts'
+import { unpackImage } from './oci-archive.ts'
 import { packImage } from './oci-image.ts'
 import { openRegistry, pushImage } from './registry.ts'
 
@@ -38,7 +39,8 @@ export async function withExtraImages(
   })
   const blobs = join(folder, 'blobs')
   for (const set of sets)
-    for (const recipe of await set.images(folderOf)) await pushImage(registry.url, await packImage(blobs, recipe))
+    for (const image of await set.images(folderOf))
+      await pushImage(registry.url, await ('archive' in image ? unpackImage(blobs, image) : packImage(blobs, image)))
   rmSync(blobs, { recursive: true, force: true })
   const kept = parts.move()
   return { images, [Symbol.dispose]: () => kept.dispose() }

@@ -116,9 +116,9 @@ async function packLayer(folder: string, { tree, files, writable = [] }: ImageLa
     const tar = (...argv: readonly string[]): Promise<string> =>
       runCommand('tar', ...TAR_OPTIONS, `--directory=${root}`, `--file=${archive}`, ...argv)
     // The mode is independent of the umask.
-    await tar('--mode=u+rw,go=rX', '--create', '.')
-    if (writable.length > 0)
-      await tar('--mode=1777', '--no-recursion', '--append', ...writable.map((path) => `./${path}`))
+    // CRI-O rejects a layer that lists a path twice.
+    await tar('--mode=u+rw,go=rX', '--anchored', ...writable.map((path) => `--exclude=./${path}`), '--create', '.')
+    if (writable.length > 0) await tar('--mode=1777', '--append', ...writable.map((path) => `./${path}`))
     return await blob(folder, archive)
   } finally {
     rmSync(root, { recursive: true, force: true })

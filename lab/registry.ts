@@ -112,7 +112,7 @@ export async function pushImage(registry: string, { reference, blobs, manifest }
   }
   const sent = await fetch(`${registry}/v2/${repository}/manifests/${tag}`, {
     method: 'PUT',
-    headers: { 'content-type': MANIFEST_TYPE },
+    headers: { 'content-type': (JSON.parse(manifest) as { mediaType?: string }).mediaType ?? MANIFEST_TYPE },
     body: manifest,
   })
   if (sent.status !== 201) throw new Error(`${reference}: manifest ${sent.status} ${await sent.text()}`)

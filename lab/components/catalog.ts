@@ -1,6 +1,7 @@
 import type { Artifact } from '../artifacts/artifact.ts'
 import { metricsServer } from './metrics-server.ts'
 import { certManager } from './cert-manager.ts'
+import { engineBase } from './engines.ts'
 import { metallb } from './metallb.ts'
 import { pebble } from './pebble.ts'
 import { postgresql } from './postgresql.ts'
@@ -21,9 +22,9 @@ export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
   tailscale,
   tailscaleControl,
   ...valkey.artifacts,
-  //
   ...rclone.artifacts,
   seaweedfs,
+  engineBase,
 ]
 
 /** How the components' builds and images differ from upstream's. */
@@ -35,5 +36,5 @@ export const COMPONENT_DIFFERENCES: readonly string[] = [
   "Tailscale's test control server has a main package of ours, and tailscaled uploads no logs and maps no ports.",
   'Valkey is 8.1.1 from Debian 13 under the tag 8.1.4-alpine, with glibc instead of musl.',
   'The rclone image has the build of conda-forge and the busybox of Debian, and no CA certificates.',
-  //
+  "The images of Argo CD and Fleet are based on Debian 12. Argo CD's Redis is Debian's, and its Dex image has no Dex.",
 ]

@@ -1,4 +1,5 @@
 import type { Artifact } from '../artifacts/artifact.ts'
+import type { ImageArchive } from '../oci-archive.ts'
 import type { ImageRecipe } from '../oci-image.ts'
 
 export type FolderOf = (artifact: Artifact) => string
@@ -7,5 +8,5 @@ export type FolderOf = (artifact: Artifact) => string
 export interface ImageSet {
   /** What the images are made from. */
   readonly artifacts: readonly Artifact[]
-  images(folderOf: FolderOf): Promise<readonly ImageRecipe[]> | readonly ImageRecipe[]
+  images(folderOf: FolderOf): Promise<readonly ImageRecipe[]> | readonly (ImageRecipe | ImageArchive)[]
 }

@@ -8,6 +8,25 @@ import type { LocalImage } from './process-node.ts'
 export const ARGOCD_VERSION = '3.5.1'
 const MODULE = 'github.com/argoproj/argo-cd/v3'
 
+/** The names under which the image has the one binary. */
+export const ARGOCD_ALIASES: readonly string[] = [
+  'application-controller',
+  'applicationset-controller',
+  'cmp-server',
+  'dex',
+  'git-ask-pass',
+  'k8s-auth',
+  'notifications',
+  'repo-server',
+  'server',
+].map((name) => `argocd-${name}`)
+
+/** The name and path of each script in the image. */
+export async function argocdScripts(): Promise<readonly (readonly [string, string])[]> {
+  const scripts = join(await moduleDirectory(MODULE, `v${ARGOCD_VERSION}`), 'hack')
+  return ['git-verify-wrapper.sh', 'gpg-wrapper.sh'].map((name) => [name, join(scripts, name)])
+}
+
 /** The release's `install.yaml`, from its Go module. */
 export async function argocdManifests(): Promise<string> {
   return readFileSync(join(await moduleDirectory(MODULE, `v${ARGOCD_VERSION}`), 'manifests/install.yaml'), 'utf8')
@@ -21,10 +40,8 @@ export async function argocdImages(
   folder: string,
   programs: { readonly argocd: string; readonly helm: string; readonly kustomize: string },
 ): Promise<Record<string, LocalImage>> {
-  const scripts = join(await moduleDirectory(MODULE, `v${ARGOCD_VERSION}`), 'hack')
-  const names = ['application-controller', 'applicationset-controller', 'cmp-server', 'dex', 'git-ask-pass', 'k8s-auth']
-  const links = [...names, 'notifications', 'repo-server', 'server'].map((name) => [`argocd-${name}`, 'argocd'])
-  const wrappers = ['git-verify-wrapper.sh', 'gpg-wrapper.sh'].map((name) => [name, join(scripts, name)])
+  const links = ARGOCD_ALIASES.map((name) => [name, 'argocd'])
+  const wrappers = await argocdScripts()
   return {
     argocd: {
       programs: createImageDirectory(folder, { ...programs, ...Object.fromEntries([...links, ...wrappers]) }),

@@ -38,12 +38,17 @@ export async function fleetCharts(version: string): Promise<ReadonlyMap<string, 
   }
 }
 
+/** The path of the script that wraps Fleet's jobs. */
+export async function fleetLogScript(): Promise<string> {
+  return join(await moduleDirectory(MODULE, `v${FLEET_VERSION}`), 'package/log.sh')
+}
+
 /**
  * @param folder - Receives the binaries, laid out as in the images.
  * @param programs - Directory with `fleet`, `fleetcontroller` and `fleetagent`.
  */
 export async function fleetImages(folder: string, programs: string): Promise<Record<string, LocalImage>> {
-  const log = join(await moduleDirectory(MODULE, `v${FLEET_VERSION}`), 'package/log.sh')
+  const log = await fleetLogScript()
   const built = (name: string): Record<string, string> => ({ [name]: join(programs, name) })
   return {
     fleet: {
