@@ -1,16 +1,19 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { expect } from 'vitest'
 import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
-import { runCommandWith } from '../../lab/command.ts'
+import { runCommand, runCommandWith } from '../../lab/command.ts'
 import { missingForArtifacts, missingForLab } from '../../lab/requirements.ts'
 import type { Site } from '../../lab/site.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
+import type { Finding } from '../../src/core/health/finding.ts'
 import { ARTIFACT_CACHE, missingForCi } from './artifact-cache.ts'
 import { missingCharts, writeChartRepository } from './chart-repository.ts'
 import { type Checkout, openCheckout } from './checkout.ts'
 import { FILE, REPOSITORY, realEnvironment, type RealEnvironment, type RealOptions } from './environment.ts'
+import { archivedImages, missingSoftware } from './supplied-software.ts'
 
 const KUBERNETES = '1.36.3'
 const KUBECTL = join(artifactDirectory(ARTIFACT_CACHE, kubernetes(KUBERNETES)), 'kubectl')
@@ -21,6 +24,10 @@ const COMMAND_MS = 120_000
 export interface ComponentOptions extends Omit<RealOptions, 'kubernetes'> {
   /** The upstream repository of each chart, by the chart's name. The site mirrors them. */
   readonly charts: Readonly<Record<string, string>>
+  /** The image in each supplied OCI archive, by file name. */
+  readonly archives?: Readonly<Record<string, string>>
+  /** Other supplied files that the story uses. */
+  readonly software?: readonly string[]
 }
 
 /** The real environment, with the images and charts of some components. */
@@ -46,9 +53,12 @@ export interface ComponentCluster extends AsyncDisposable {
 }
 
 /** Describes in one line what a story with these components lacks. */
-export function missingForComponents({ images = [], controllers = [], charts }: ComponentOptions): string | undefined {
+export function missingForComponents(options: ComponentOptions): string | undefined {
+  const { images = [], controllers = [], charts, archives = {}, software = [] } = options
   const artifacts = [...images.flatMap((set) => set.artifacts), ...controllers.map(({ artifact }) => artifact)]
-  return missingForLab() ?? missingForArtifacts() ?? missingForCi(...artifacts) ?? missingCharts(Object.keys(charts))
+  const supplied = [missingCharts(Object.keys(charts)), missingSoftware(...software, ...Object.keys(archives))]
+  const unsupplied = supplied.filter((line) => line !== undefined).join('; ') || undefined
+  return missingForLab() ?? missingForArtifacts() ?? missingForCi(...artifacts) ?? unsupplied
 }
 
 /** Adds the site's charts and its images of quay.io to the `mirrors` section in a spec's text. */
@@ -61,7 +71,9 @@ export function withComponentMirrors(text: string, site: Site, charts: Component
 
 export async function openComponentCluster(options: ComponentOptions): Promise<ComponentCluster> {
   await using parts = new AsyncDisposableStack()
-  const site = parts.use(await realEnvironment({ ...options, kubernetes: [KUBERNETES] }))
+  const images = [...(options.images ?? []), archivedImages(options.archives ?? {})]
+  const tools = { helm: (await runCommand('sh', '-c', 'command -v helm')).trim() }
+  const site = parts.use(await realEnvironment({ ...options, images, tools, kubernetes: [KUBERNETES] }))
   await writeChartRepository(join(site.folder, 'files/charts'), Object.keys(options.charts))
   const checkout = parts.use(await openCheckout(site))
   const kubeconfig = join(site.folder, 'admin.conf')
@@ -128,6 +140,15 @@ export async function openComponentCluster(options: ComponentOptions): Promise<C
     },
     [Symbol.asyncDispose]: () => kept.disposeAsync(),
   }
+}
+
+/** Runs `slipway verify` on the default branch, and expects no problem. Returns the subjects that it found in order. */
+export async function verifyCluster({ checkout }: Pick<ComponentCluster, 'checkout'>): Promise<readonly string[]> {
+  const report = await checkout.run(`git switch --quiet main && git pull --quiet
+    slipway verify home --json 2> /dev/null || true`)
+  const { findings } = JSON.parse(report) as { findings: Finding[] }
+  expect(findings.filter(({ state }) => state === 'problem')).toEqual([])
+  return findings.filter(({ state }) => state === 'fine').map(({ about }) => about)
 }
 
 interface PodList {

@@ -6,11 +6,15 @@ import { postgresql } from '../../lab/components/postgresql.ts'
 import { traefik } from '../../lab/components/traefik.ts'
 import { valkey } from '../../lab/components/valkey.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
-import type { Finding } from '../../src/core/health/finding.ts'
 import type { CredentialRotation } from '../../src/core/rotation/credential.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { starterSops } from '../../templates/starters/repository.ts'
-import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
+import {
+  type ComponentCluster,
+  missingForComponents,
+  openComponentCluster,
+  verifyCluster,
+} from './component-cluster.ts'
 import {
   connectPostgresql,
   type DatabaseClient,
@@ -19,6 +23,7 @@ import {
   valkeyClient,
 } from './database-clients.ts'
 import { FILE, REPOSITORY } from './environment.ts'
+import { mergeProposal, mergeWhenChecked, propose } from './proposals.ts'
 
 const OPTIONS = {
   images: [metallb, traefik, postgresql, valkey],
@@ -88,42 +93,6 @@ ${components}`
     return (await resolver.resolve4(HOSTS[name]))[0]!
   }
 
-  const mergeWhenChecked = async (pull: SimPullRequest): Promise<void> => {
-    const { forge } = cluster.site
-    await cluster.until(
-      `the checks of "${pull.title}"`,
-      async () => {
-        const checks = await forge.checks(REPOSITORY, (await forge.pull(REPOSITORY, pull.number)).headSha)
-        expect(checks.map(({ name }) => name)).toContain('slipway')
-        expect(checks.filter(({ state }) => ['queued', 'running', 'failure'].includes(state))).toEqual([])
-      },
-      60,
-    )
-    await forge.merge(REPOSITORY, pull.number, 'ada')
-  }
-  /** Merges the open pull request whose title starts with this text. */
-  const mergeProposal = async (title: string): Promise<void> => {
-    const pull = await cluster.until(
-      `"${title}"`,
-      async () => {
-        const pulls = await cluster.site.forge.pulls(REPOSITORY)
-        const found = pulls.find((one) => one.state === 'open' && one.title.startsWith(title))
-        expect(found).toBeDefined()
-        return found!
-      },
-      60,
-    )
-    await mergeWhenChecked(pull)
-  }
-  /** Runs commands on a new branch of the checkout, and opens a pull request with what they changed. */
-  const propose = async (branch: string, commands: string): Promise<SimPullRequest> => {
-    await cluster.checkout.run(`git fetch --quiet && git switch --quiet --create ${branch} origin/main
-      export SOPS_AGE_KEY_FILE=../recovery.agekey
-      ${commands}
-      git add --all && git commit --quiet --message ${branch} && git push --quiet origin ${branch}`)
-    return cluster.checkout.openPullRequest(branch)
-  }
-
   /** Changes a password while a client writes. Returns the writes that were lost, and the answer to the old password. */
   const changePassword = async (name: Name, change: () => Promise<void>) => {
     const old = await passwordOf(name)
@@ -142,7 +111,7 @@ ${components}`
   const changed = (name: Name) => ({ lost: [], oldPassword: expect.stringContaining(REJECTED[name]) })
   const rotate = async (name: Name): Promise<void> => {
     await cluster.site.forge.comment(REPOSITORY, added.number, 'ada', `/slipway rotate credentials ${name} home`)
-    await mergeProposal(`Rotate the credential of ${name}`)
+    await mergeProposal(cluster, `Rotate the credential of ${name}`)
     await cluster.until(`the rotation of ${name}`, async () => {
       const { clusters } = JSON.parse(await cluster.site.slipway('keys', 'status', 'home', '--json')) as {
         clusters: { credentialRotations: CredentialRotation[] }[]
@@ -159,16 +128,17 @@ ${components}`
     checkout.put('../recovery.agekey', recovery.identity)
     await site.forge.grant(REPOSITORY, 'ada', 'admin')
     await cluster.apply(specWith(''), { '.sops.yaml': starterSops('home', [recovery.recipient]) })
-    await mergeProposal('Add the age key of home')
+    await mergeProposal(cluster, 'Add the age key of home')
 
     checkout.put('../cluster.yaml', specWith(DATABASES))
     checkout.put('../web.yaml', TLS_INGRESS)
     added = await propose(
+      cluster,
       'databases',
       `cp ../cluster.yaml ${FILE} && slipway secrets new home
       cp ../web.yaml clusters/home/apps/ && echo '  - web.yaml' >> clusters/home/apps/kustomization.yaml`,
     )
-    await mergeWhenChecked(added)
+    await mergeWhenChecked(cluster, added)
     for (const host of Object.values(HOSTS)) site.network.names.set(host, site.network.address(200))
 
     await cluster.until('the Ingress', () => cluster.kubectl('get', 'ingress', 'web'))
@@ -191,14 +161,18 @@ ${components}`
   test('PostgreSQL takes a password from `slipway secrets set`', async () => {
     const set = async () =>
       mergeWhenChecked(
-        await propose('set', `slipway secrets set --generate 32 ${POSTGRESQL_SECRET} stringData.password`),
+        cluster,
+        await propose(cluster, 'set', `slipway secrets set --generate 32 ${POSTGRESQL_SECRET} stringData.password`),
       )
     expect(await changePassword('postgresql', set)).toEqual(changed('postgresql'))
   })
 
   test('a rotation of PostgreSQL ends no session, and works for a Secret that the operator does not watch', async () => {
     // Earlier releases created the Secret without the label.
-    await mergeWhenChecked(await propose('unwatched', `slipway secrets unset ${POSTGRESQL_SECRET} metadata.labels`))
+    await mergeWhenChecked(
+      cluster,
+      await propose(cluster, 'unwatched', `slipway secrets unset ${POSTGRESQL_SECRET} metadata.labels`),
+    )
     await cluster.until('the label to go', async () => {
       const labels = await cluster.kubectl(
         'get',
@@ -219,11 +193,7 @@ ${components}`
     await cluster.until('Flux', () =>
       cluster.kubectl('wait', 'kustomizations,helmreleases', '-A', '--all', '--for=condition=Ready', '--timeout=90s'),
     )
-    const report = await cluster.checkout.run(`git switch --quiet main && git pull --quiet
-      slipway verify home --json 2> /dev/null || true`)
-    const { findings } = JSON.parse(report) as { findings: Finding[] }
-    expect(findings.filter(({ state }) => state === 'problem')).toEqual([])
-    expect(findings.filter(({ state }) => state === 'fine').map(({ about }) => about)).toEqual(
+    expect(await verifyCluster(cluster)).toEqual(
       expect.arrayContaining([
         'PostgreSQL',
         `PostgreSQL at ${HOSTS.postgresql}`,

@@ -59,6 +59,8 @@ export interface RealOptions extends FluxSiteOptions {
   readonly allow?: Readonly<Record<string, unknown>>
   /** The `slipway` command for the app and the runner. Defaults to the checkout's. */
   readonly command?: Command
+  /** `tools` of `runner.yaml`. */
+  readonly tools?: { readonly helm: string }
   /** More environment variables for the app. */
   readonly appSettings?: Readonly<Record<string, string>>
 }
@@ -183,6 +185,7 @@ export async function realEnvironment(options: RealOptions): Promise<RealEnviron
           state: 'state',
           repositories: [REPOSITORY],
           clusters: ['home'],
+          tools: options.tools ?? {},
           connections: {
             lab: {
               kind: 'proxmox',

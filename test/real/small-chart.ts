@@ -18,6 +18,9 @@ spec:
       schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
 `
 
+const POOLS = definition('metallb.io', 'IPAddressPool', 'ipaddresspools')
+const ADVERTISEMENTS = definition('metallb.io', 'L2Advertisement', 'l2advertisements')
+
 /** The files of a repository at `/NAME` that has one chart. */
 function repositoryOf(
   name: string,
@@ -39,8 +42,8 @@ function repositoryOf(
 /** A minimal MetalLB chart: its CRDs, and a Deployment that exposes one of Slipway's values. */
 export const METALLB = repositoryOf('metallb', version, {
   'values.yaml': 'speaker: { ignoreExcludeLB: false, team: none }\n',
-  'crds/pools.yaml': definition('metallb.io', 'IPAddressPool', 'ipaddresspools'),
-  'crds/advertisements.yaml': definition('metallb.io', 'L2Advertisement', 'l2advertisements'),
+  'crds/pools.yaml': POOLS,
+  'crds/advertisements.yaml': ADVERTISEMENTS,
   'templates/controller.yaml': `apiVersion: apps/v1
 kind: Deployment
 metadata: { name: controller, namespace: {{ .Release.Namespace }} }
@@ -52,6 +55,12 @@ spec:
     spec: { containers: [{ name: controller, image: quay.io/metallb/controller:v${version} }] }
 `,
 })
+
+/** A MetalLB chart that installs nothing of MetalLB, and the CRDs that it lacks. */
+export const EMPTY_METALLB = repositoryOf('metallb', version, {
+  'templates/empty.yaml': 'apiVersion: v1\nkind: ConfigMap\nmetadata: { name: empty }\n',
+})
+export const METALLB_CRDS = [POOLS, ADVERTISEMENTS].join('---\n')
 
 /** A chart that is no component. It writes one of its values into a ConfigMap. */
 export const GREETER = repositoryOf('greeter', '1.0.0', {
