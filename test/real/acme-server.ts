@@ -41,10 +41,13 @@ export async function acmeServer(): Promise<AcmeServer> {
     trustedBy: (set) => ({
       ...set,
       images: async (folderOf) =>
-        (await set.images(folderOf)).map((image) => ({
-          ...image,
-          layers: [...image.layers, { files: { 'etc/ssl/certs/ca-certificates.crt': { text: cert } } }],
-        })),
+        (await set.images(folderOf)).map((image) => {
+          if ('archive' in image) throw new TypeError(`cannot add a CA to the archive of ${image.reference}`)
+          return {
+            ...image,
+            layers: [...image.layers, { files: { 'etc/ssl/certs/ca-certificates.crt': { text: cert } } }],
+          }
+        }),
     }),
     async start(network) {
       address = network.gateway
