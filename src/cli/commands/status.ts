@@ -306,7 +306,9 @@ function describeJob(job: Job): string {
     case 'waiting':
       return `waiting: ${job.why.what}`
     case 'running':
-      return `running, ${job.progress.done.length} of ${job.progress.total} steps`
+      return job.progress.total === 0
+        ? 'starting'
+        : `running, ${job.progress.done.length} of ${job.progress.total} steps`
     case 'stopped':
       return `failed: ${job.problem.what}`
     case 'queued':
