@@ -1,4 +1,7 @@
+import { listNames } from '../../../src/core/base/name-list.ts'
+import { Problem } from '../../../src/core/base/problem.ts'
 import { SOPS_OPERATOR } from '../../../src/core/gitops/sops-operator.ts'
+import { describeFault } from '../../../src/core/health/nodes.ts'
 import type { Component, KubeObject } from '../../../src/core/model/component.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
@@ -14,6 +17,8 @@ import { CHANGING, readRecord, writeRecord } from './record.ts'
 /** Allows for nodes that pull an image of several hundred megabytes one after another. */
 const TIMEOUT_MS = 20 * 60_000
 const POLL_INTERVAL_MS = 1_000
+/** The kubelet has tried five times by then. Waiting longer would keep a merged fix behind this run, with agents down. */
+const PULL_FAILING_MS = 5 * 60_000
 
 export const applyComponent: Action<'apply-component', ClusterLan> = {
   timeoutMs: TIMEOUT_MS,
@@ -41,7 +46,7 @@ export const applyComponent: Action<'apply-component', ClusterLan> = {
 /**
  * Pods that wait for a machine to join do not hold up this step, because the join may come after it. `await-cluster`
  * requires them.
- * @throws Problem `gitops.not-available` at the deadline.
+ * @throws Problem `gitops.not-available` at the deadline, or sooner if an image cannot be pulled.
  */
 async function awaitRollout(
   component: Component,
@@ -57,11 +62,23 @@ async function awaitRollout(
   const agents = calico === undefined ? [] : [{ apiVersion: 'apps/v1', kind: 'DaemonSet', namespace, name }]
   const workloads = [...workloadsAmong(objects, component.namespace), ...agents]
   if (workloads.length === 0) return
+  let pulledAt = lan.clock.now()
   await waitFor(lan.clock, { ...context, intervalMs: POLL_INTERVAL_MS }, async () => {
     // Read before the DaemonSet's status, which is then of this version. `values` may choose another one.
     const running = calico && calico.values === undefined ? (await cniVersion(kube, 'calico')).calico : undefined
     const nodes = await kube.list('v1', 'Node')
     const faults = await rolloutFaults(workloads, nodes, mayBeUnschedulable(lan, nodes), lan)
+    const unpulled = faults.filter(({ reason }) => reason === 'ImagePullBackOff')
+    if (unpulled.length === 0) pulledAt = lan.clock.now()
+    else if (lan.clock.now() - pulledAt > PULL_FAILING_MS)
+      throw new Problem({
+        code: 'gitops.not-available',
+        what: `${listNames(unpulled.map(describeFault))} did not roll out, because the nodes cannot pull an image`,
+        remedy:
+          'Check the version, and that the registry or its mirror has the image. `kubectl describe pods` in that namespace names it.',
+        next: 'apply',
+        retry: 'later',
+      })
     if (faults.length > 0) return pendingRollout(faults, nodes)
     if (running === undefined || running === calico?.version) return undefined
     return pending(`waiting for the operator to update ${name}`, {

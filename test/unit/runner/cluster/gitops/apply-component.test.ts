@@ -42,7 +42,7 @@ function site(nodes: readonly KubeObject[], live: readonly KubeObject[], { optio
     component = { name: cni, namespace: 'apps', secrets: [], source: { from: 'objects' } } as unknown as Component,
   ) => applyComponent.apply({ component, componentDigest: 'new' } as Step<'apply-component'>, lan, context)
   const finalCheck = () => awaitCluster.check({ kind: 'await-cluster', cluster: 'home', nodes: ['w-1'] }, lan, context)
-  return { ...cluster, apply, finalCheck }
+  return { ...cluster, context, apply, finalCheck }
 }
 
 test('does not record a CNI whose agents do not run', async () => {
@@ -52,6 +52,17 @@ test('does not record a CNI whose agents do not run', async () => {
     what: 'DaemonSet apps/cilium (CreateContainerError) did not roll out',
   })
   expect(record.get('component.cilium')).toBeUndefined()
+})
+
+test.each([
+  ['ErrImagePull', 5],
+  ['CreateContainerError', 20],
+])('gives up on agents in %s after %i minutes', async (reason, minutes) => {
+  const agents = JSON.stringify(workload('DaemonSet', 'cilium', ['stuck', 'stuck']))
+  const { apply, context, clock } = site(NODES, JSON.parse(agents.replaceAll('CreateContainerError', reason)))
+  context.deadline = 20 * 60_000
+  await expect(apply()).rejects.toMatchObject({ code: 'gitops.not-available' })
+  expect(Math.round(clock.now() / 60_000)).toBe(minutes)
 })
 
 test('records neither version while only the old agents run, so that a revert is applied too', async () => {
