@@ -55,7 +55,11 @@ describe('a job', () => {
     const stored = new Map<string, string>()
     const context = {
       identity: { repositories: [{ repository: '77', fullName: 'jane/homelab', ...GIT }] },
-      keys: { read: (name: string) => stored.get(name), write: stored.set.bind(stored) },
+      keys: {
+        read: (name: string) => stored.get(name),
+        write: stored.set.bind(stored),
+        remove: stored.delete.bind(stored),
+      },
       mirror: () => ({
         fetch: async () => COMMIT,
         isAncestor: async () => true,
