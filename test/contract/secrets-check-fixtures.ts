@@ -97,6 +97,8 @@ export const LEAKS: Readonly<Record<string, Fixture>> = {
   ),
   'a Secret after a template document': leak('db.yaml', `{{- if .Values.a }}\na: b\n{{- end }}\n---\n${SECRET}`),
   'a Secret whose values come from a merge key': leak('db.yaml', `x: &x { a: ${CANARY} }\n${secret('<<: *x')}`),
+  'a Secret whose stringData is misspelt': leak(DB, SECRET.replace('stringData', 'stringdata')),
+  'a SopsSecret whose stringData is misspelt': leak(DB, SOPS_SECRET.replace('stringData', 'string_data')),
   'a Secret with a made-up sops key': leak('db.yaml', `${SECRET}sops: {}\n`),
   'a resource with another extension': leak(`${APPS}/db.txt`, `{ kind: Secret, stringData: { a: ${CANARY} } }`, {
     [KUSTOMIZATION]: 'resources: [db.txt]\n',
@@ -171,6 +173,7 @@ export const LEAKS: Readonly<Record<string, Fixture>> = {
 }
 
 export const CORRECT: Readonly<Record<string, Fixture>> = {
+  'a Secret without values, named like an encrypted file': quiet(object('Secret', 'type: Opaque\nimmutable: true'), DB),
   'the nearest .sops.yaml': quiet(await encrypt(SECRET, { recipient: bob.recipient }), DB, {
     'clusters/home/.sops.yaml': rules(String.raw`\.sops\.yaml$`, bob.recipient),
   }),

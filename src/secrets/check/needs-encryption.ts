@@ -13,6 +13,12 @@ import type { Reference } from './references.ts'
 
 const isUnderData = ({ path }: SecretValue): boolean => path.some((key) => key === 'data' || key === 'stringData')
 
+/** The fields of a Secret or SopsSecret that describe it. A value anywhere else is content, such as one under a misspelt `stringData`. */
+const DESCRIPTIVE_FIELD =
+  /^(?:apiVersion|kind|metadata|name|labels|annotations|type|immutable|suspend|enforceOwnership|status|\$patch)$/
+const isMisplaced = (value: SecretValue): boolean =>
+  !isUnderData(value) && !value.path.some((key) => DESCRIPTIVE_FIELD.test(key))
+
 /** Charts often have a volume named `data`, but many also take the content of a Secret. */
 const isChartSetting = ({ path }: SecretValue): boolean =>
   path.some((key) => key === 'persistence' || key === 'persistentVolume') &&
@@ -60,7 +66,10 @@ export function needsEncryption(
       const all = values.length === 0 && !coversDirectory ? selected(document, DEFAULT_SELECTION) : values
       return exposedValues(all).length > 0
     }
-    if (isSecret) return isNamed && exposedValues(selected(document, KUBERNETES_SELECTION)).length > 0
+    if (isSecret) {
+      const misplaced = selected(document, DEFAULT_SELECTION).filter(isMisplaced)
+      return isNamed && exposedValues([...selected(document, KUBERNETES_SELECTION), ...misplaced]).length > 0
+    }
     if (rule?.selection === undefined || !selectsKeys) return false
     // ConfigMaps, ExternalSecrets and CRDs also have `data`, which the usual rule selects by accident.
     const isAccident = (value: SecretValue): boolean => (coversDirectory || kind !== 'ConfigMap') && isUnderData(value)
