@@ -1,4 +1,5 @@
 // Values that fit the schema, but that kubeadm, the API server, Git or a load balancer would reject or misapply.
+import { RE2JS, RE2JSException } from 're2js'
 import type { FileProblem } from '../../base/problem.ts'
 import { distributionOf } from '../../distributions/index.ts'
 import { type Check, type Draft, problemAt } from '../../spec/draft.ts'
@@ -13,6 +14,7 @@ export const upstream: Check = (draft) => [
   ...nodeNames(draft),
   ...nodeKeys(draft),
   ...poolRanges(draft),
+  ...announcingInterfaces(draft),
   ...branch(draft),
   ...bucket(draft),
 ]
@@ -143,6 +145,21 @@ function poolRanges(draft: Draft): readonly FileProblem[] {
     if (withoutEdges(spec, range) !== undefined) return []
     const what = `${range.from} is the network or broadcast address of the LAN`
     return rejected(draft, path, what, 'Set `addresses` to unused host addresses outside the DHCP range.')
+  })
+}
+
+/** Cilium ignores an announcement policy with an invalid pattern, so no address would be announced. */
+function announcingInterfaces(draft: Draft): readonly FileProblem[] {
+  const { cni } = draft.spec.network
+  return (cni.kind === 'cilium' ? (cni.loadBalancer?.interfaces ?? []) : []).flatMap((pattern, i) => {
+    try {
+      RE2JS.compile(pattern)
+      return []
+    } catch (error) {
+      if (!(error instanceof RE2JSException)) throw error
+      const path = ['spec', 'network', 'cni', 'loadBalancer', 'interfaces', i]
+      return rejected(draft, path, `"${pattern}" is not a regular expression`, 'Use RE2 syntax, such as ^eth[0-9]+$.')
+    }
   })
 }
 

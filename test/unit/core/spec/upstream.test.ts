@@ -79,6 +79,10 @@ describe('reports what upstream would reject', () => {
     ['as a control plane', worker("labels: { node-role.kubernetes.io/control-plane: '' }")],
     ['overlaps entry 1', metallb('10.4.0.200-10.4.0.220, 10.4.0.220')],
     ['broadcast', metallb('10.4.0.255')],
+    [
+      'not a regular expression',
+      ['kind: flannel', "kind: cilium, loadBalancer: { addresses: [10.4.0.200], interfaces: ['eth[0'] }"],
+    ],
     ['name of a branch', branch('release/*')],
     ['S3 bucket', bucket('s3://home/etcd')],
   ])('%s', (what, change) => {
