@@ -22,7 +22,12 @@ export async function importedDeparture(spec: ImportedSpec, input: DepartureInpu
   const { config, keys, repository, login } = input
   const lanKeys = fileLanKeys(keys, repository, spec.name, systemClock)
   const caFingerprint = lanKeys.importRecord()?.caFingerprint
-  if (caFingerprint === undefined) throw noCredentials(keys, spec.name)
+  if (caFingerprint === undefined)
+    throw new Problem({
+      ...noCredentials(keys, spec.name).toJSON(),
+      what: `${keys.directory} has no record of importing "${spec.name}"`,
+      remedy: 'Run this on the runner that applied its spec. If none did, there is nothing to detach: delete the spec.',
+    })
   const { openKubeconfig } = await import('../../clients/kubeconfig-file/open.ts')
   const source = login.kubeconfig
   await using parts = new AsyncDisposableStack()

@@ -66,7 +66,7 @@ export async function requireRunnerConfig(root: string, globals: Globals, termin
     code: 'runner.no-config',
     what: `no ${RUNNER_FILE} found in ${root}; it defines how this machine reaches your network and what it may do there`,
     remedy:
-      'Copy runner.example.yaml, which `slipway init` writes, to runner.yaml and fill it in, or pass --config FILE.',
+      'Copy runner.example.yaml, which `slipway init` writes, to runner.yaml and fill it in, or pass --config FILE. For an existing cluster, `slipway import cluster` writes the file.',
     retry: 'never',
   })
 }

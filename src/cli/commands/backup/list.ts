@@ -32,7 +32,12 @@ export const backupList: CommandSpec<Readonly<Record<string, never>>> = {
         return store.list().length === 0 ? [] : [{ cluster, store, bucket: spec?.backup?.etcd.s3 }]
       }),
     )
-    if (stored.length === 0) print('No backups on this machine yet. Create one with: slipway backup now CLUSTER\n')
+    if (stored.length === 0)
+      print(
+        clusters.length > 0 && clusters.every(({ spec }) => spec?.imported !== undefined)
+          ? 'No backups on this machine. Slipway does not back up an imported cluster.\n'
+          : 'No backups on this machine yet. Create one with: slipway backup now CLUSTER\n',
+      )
     for (const one of stored) print(listing(one))
     json({
       clusters: stored.map(({ cluster, store }) => ({

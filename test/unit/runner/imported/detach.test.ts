@@ -24,7 +24,8 @@ test("an imported cluster is detached through the user's own admin kubeconfig", 
     return site.run(`detach home --yes --kubeconfig own -o ${output.path}`)
   }
   const keys = fileKeystore(readRunnerConfig(join(site.folder, 'runner.yaml')).state)
-  expect((await detach(kubeconfigOf(started))).err).toContain('kube.no-credentials')
+  expect((await detach(kubeconfigOf(started))).err).toMatch(/no record of importing "home"[^]*kube\.no-credentials/)
+  expect((await site.run('backup list home')).out).toContain('does not back up an imported cluster')
   expect(await site.run('apply home --yes')).toMatchObject({ status: 0 })
   site.spec({ storage: { retainDeleted: '7d' } })
   expect(await site.run('apply home --yes')).toMatchObject({ status: 0 })
