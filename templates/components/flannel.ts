@@ -17,21 +17,20 @@ const LABELS = { app: 'flannel', 'k8s-app': 'flannel', tier: 'node' }
  */
 const NODE_INTERFACE = { name: 'FLANNELD_IFACE', valueFrom: { fieldRef: { fieldPath: 'status.hostIP' } } }
 
-/** flanneld usually has its subnet within two seconds. After this long, the kubelet restarts it. */
-const SUBNET_WAIT_TENTHS = 1_200
+const FLANNELD = '/opt/bin/flanneld'
 
 /**
  * Flannel's plugin fails without `subnet.env`, and the kubelet retries a failed sandbox only after 10 to 15 seconds. So
- * the node gets its CNI file, and the pod counts as started, only once flanneld has written it.
+ * the node gets its CNI file only once flanneld has written that. A `postStart` hook cannot do this, because a kubelet
+ * that restarts abandons it. The copy ends in a sleep, because flanneld would not reap it.
  */
-const INSTALL_CNI_FILE = `set -e
-for _ in $(seq ${SUBNET_WAIT_TENTHS}); do
-  if [ -s /run/flannel/subnet.env ]; then break; fi
-  sleep 0.1
-done
-[ -s /run/flannel/subnet.env ] || { echo "flanneld has not written subnet.env; see its log" >&2; exit 1; }
-cp /etc/kube-flannel/cni-conf.json ${FLANNEL_CNI_FILE}.new
-mv ${FLANNEL_CNI_FILE}.new ${FLANNEL_CNI_FILE}
+const START_WITH_CNI_FILE = `{
+  until [ -s /run/flannel/subnet.env ]; do sleep 0.1; done
+  until cp /etc/kube-flannel/cni-conf.json ${FLANNEL_CNI_FILE}.new; do sleep 5; done
+  mv ${FLANNEL_CNI_FILE}.new ${FLANNEL_CNI_FILE}
+  exec sleep 2147483647
+} &
+exec ${FLANNELD} "$@"
 `
 
 /** How the DaemonSet differs from upstream's manifest. */
@@ -43,8 +42,8 @@ interface Layout {
 
 /** Flannel as a DaemonSet, on the same pod network that kubeadm was configured with. */
 export function flannel(spec: BuiltSpec, cni: Flannel): Component {
-  // A patch of the init container needs that container, and the user's own route to the API is left alone.
-  const isPatched = valuesMatch(spec, /"install-cni"|"lifecycle"/)
+  // A patch of the init container or of a command needs upstream's containers, and the user's own route to the API is left alone.
+  const isPatched = valuesMatch(spec, /"install-cni"|"command"/)
   const hasOwnApi = valuesMatch(spec, /KUBERNETES_SERVICE_|"NODE_NAME"/)
   return component(spec, cni, {
     environment: [...interfaceEnvironment(spec, cni), ...(hasOwnApi ? [] : apiEnvironment(spec))],
@@ -168,7 +167,7 @@ function daemonSet(cni: Flannel, configDigest: string, { environment, cniFile }:
     args: ['-f', '/etc/kube-flannel/cni-conf.json', FLANNEL_CNI_FILE],
     volumeMounts: [cniMount, configMount],
   }
-  const hasHook = cniFile === 'after-subnet'
+  const copiesLater = cniFile === 'after-subnet'
   return {
     apiVersion: 'apps/v1',
     kind: 'DaemonSet',
@@ -199,13 +198,13 @@ function daemonSet(cni: Flannel, configDigest: string, { environment, cniFile }:
               args: ['-f', '/flannel', '/opt/cni/bin/flannel'],
               volumeMounts: [{ name: 'cni-plugin', mountPath: '/opt/cni/bin' }],
             },
-            ...(hasHook ? [] : [copyFirst]),
+            ...(copiesLater ? [] : [copyFirst]),
           ],
           containers: [
             {
               name: 'kube-flannel',
               image,
-              command: ['/opt/bin/flanneld'],
+              command: copiesLater ? ['sh', '-c', START_WITH_CNI_FILE, 'flanneld'] : [FLANNELD],
               args: [
                 '--ip-masq',
                 '--kube-subnet-mgr',
@@ -218,14 +217,13 @@ function daemonSet(cni: Flannel, configDigest: string, { environment, cniFile }:
                 { name: 'CONT_WHEN_CACHE_NOT_READY', value: 'false' },
                 ...environment,
               ],
-              ...(hasHook && { lifecycle: { postStart: { exec: { command: ['sh', '-c', INSTALL_CNI_FILE] } } } }),
               resources: { requests: { cpu: '100m', memory: '50Mi' } },
               securityContext: { privileged: false, capabilities: { add: ['NET_ADMIN', 'NET_RAW'] } },
               volumeMounts: [
                 { name: 'run', mountPath: '/run/flannel' },
                 configMount,
                 { name: 'xtables-lock', mountPath: '/run/xtables.lock' },
-                ...(hasHook ? [cniMount] : []),
+                ...(copiesLater ? [cniMount] : []),
               ],
             },
           ],

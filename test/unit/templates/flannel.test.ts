@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -15,7 +15,7 @@ interface Container {
   readonly command?: readonly string[]
   readonly env?: readonly { readonly name: string; readonly value?: string }[]
   readonly volumeMounts?: readonly { readonly mountPath: string }[]
-  readonly lifecycle?: { readonly postStart: { readonly exec: { readonly command: readonly string[] } } }
+  readonly args?: readonly string[]
 }
 
 const home = homeSpec()
@@ -60,35 +60,39 @@ describe("Flannel's route to the API", () => {
 })
 
 describe("Flannel's CNI file", () => {
-  /** Runs the hook in a directory of its own. `onSleep` replaces `sleep`. */
-  function runHook(onSleep: string) {
+  test('is copied by the container itself, once flanneld has written its subnet', () => {
     const root = mkdtempSync(join(tmpdir(), 'slipway-flannel-'))
     onTestFinished(() => rmSync(root, { recursive: true }))
-    const { lifecycle, volumeMounts = [] } = podOf(home).main
-    for (const { mountPath } of volumeMounts) mkdirSync(join(root, mountPath), { recursive: true })
+    const { init, main } = podOf(home)
+    expect(init.map(({ name }) => name)).toEqual(['install-cni-plugin'])
+    for (const { mountPath } of [...main.volumeMounts!, { mountPath: '/opt/bin' }])
+      mkdirSync(join(root, mountPath), { recursive: true })
     writeFileSync(join(root, 'etc/kube-flannel/cni-conf.json'), '{}')
-    const script = lifecycle!.postStart.exec.command[2]!.replaceAll(/ \/(run|etc)\//g, ' $1/')
-    const { status } = spawnSync('sh', ['-c', `sleep() { ${onSleep}; }\n${script}`], { cwd: root })
-    const directory = join(root, 'etc/cni/net.d')
-    return { status, files: readdirSync(directory).map((name) => [name, readFileSync(join(directory, name), 'utf8')]) }
-  }
+    const program = (name: string, script: string): void =>
+      writeFileSync(join(root, 'opt/bin', name), `#!/bin/sh\n${script}`, { mode: 0o755 })
+    program('flanneld', 'echo "$@"; exit 3')
+    // The subnet arrives during the first sleep.
+    program('sleep', 'echo "files: $(ls etc/cni/net.d)" >&2; echo FLANNEL_MTU=1450 > run/flannel/subnet.env')
 
-  test('appears once flanneld has written its subnet', () => {
-    expect(podOf(home).init.map(({ name }) => name)).toEqual(['install-cni-plugin'])
-    expect(runHook('echo FLANNEL_MTU=1450 > run/flannel/subnet.env')).toEqual({
-      status: 0,
-      files: [['10-flannel.conflist', '{}']],
+    const [shell, ...argv] = main.command!.map((word) => word.replaceAll(/ \/(run|etc|opt)\//g, ' $1/'))
+    const env = { PATH: `${root}/opt/bin:${process.env['PATH']}` }
+    expect(spawnSync(shell!, [...argv, ...main.args!], { cwd: root, env, encoding: 'utf8' })).toMatchObject({
+      status: 3,
+      stdout: '--ip-masq --kube-subnet-mgr\n',
+      stderr: 'files: \nfiles: 10-flannel.conflist\n',
     })
+    expect(readFileSync(join(root, 'etc/cni/net.d/10-flannel.conflist'), 'utf8')).toBe('{}')
   })
 
-  test('does not appear without a subnet, and the container fails', () => {
-    expect(runHook(':')).toEqual({ status: 1, files: [] })
+  test("is copied by upstream's init container if values replace the command", () => {
+    const { init } = podOf(patched({ containers: [{ name: 'kube-flannel', command: ['/flanneld'] }] }))
+    expect(init.map(({ name }) => name)).toContain('install-cni')
   })
 
   test('is still copied by the init container if values patch that', () => {
     const { init, main } = podOf(patched({ initContainers: [{ name: 'install-cni', image: 'r.example/flannel:1' }] }))
     expect(init[1]).toMatchObject({ name: 'install-cni', image: 'r.example/flannel:1', command: ['cp'] })
-    expect(main.lifecycle).toBeUndefined()
+    expect(main.command).toEqual(['/opt/bin/flanneld'])
   })
 
   test('is removed at boot, except with K3s, which has its own', () => {
