@@ -84,6 +84,11 @@ describe('CoreDNS pods that share a node', () => {
     expect((await run(CROWDED, () => [worker()], { result: 'budget' })).progress).toContain('PodDisruptionBudget')
   })
 
+  test("do not wait for a user's taint to go", async () => {
+    const gpu = worker({ taints: [{ key: 'gpu', effect: 'NoSchedule' }] })
+    expect((await run(CROWDED, () => [gpu])).progress ?? '').not.toContain('CoreDNS')
+  })
+
   test('are spread by a plan that joins a node, and by no plan that moves nothing', () => {
     const spreads = ({ steps }: Plan) => 'spreadsDns' in steps.at(-1)!.step
     const first = host('cp-1', { role: 'control-plane', address: '10.4.0.11' })
