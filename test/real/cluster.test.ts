@@ -59,6 +59,7 @@ function shape(comment: string): string {
     .replace(/\d{4}-\d\d-\d\d/g, '…')
     .replace(/\d+\.\d+\.\d+\.\d+/g, '…')
     .replace(/https?:\S+\/runs\/\S+\)/g, '…)')
+    .replace(/https?:\S+(?=\/clusters\/)/g, '…')
     .trim()
     .split('\n')
   const done = (line: string): boolean => line.startsWith('- ✔ ')
