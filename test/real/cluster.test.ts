@@ -175,7 +175,8 @@ describe.skipIf(missing !== undefined)(
           off() { if grep 'kubernetes_feature_enabled{name="ComponentFlagz".* 0$' >/dev/null; then echo "$1"; fi; }
           kubectl get --raw /metrics | off api-server
           kubectl get --raw /api/v1/nodes/w-1/proxy/metrics | off kubelet
-          bash -c 'exec 3<>/dev/tcp/127.0.0.1/10249; printf "GET /metrics HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3' | off kube-proxy
+          # kube-proxy has no readiness probe, so its rollout can end before it listens.
+          timeout 30 bash -c 'until exec 3<>/dev/tcp/127.0.0.1/10249; do sleep 1; done 2>/dev/null; printf "GET /metrics HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3' | off kube-proxy
           for name in controller-manager scheduler; do
             if grep -qsa "^kube-$name.*feature-gates=ComponentFlagz=false" /proc/[0-9]*/cmdline; then echo "$name"; fi
           done`,
