@@ -1,4 +1,4 @@
-import { isTimeZone } from '../../core/base/time-zone-names.ts'
+import { closestTimeZone, timeZoneOf } from '../../core/base/time-zone-names.ts'
 
 const DAYS = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday']
 const DAY_MINUTES = 24 * 60
@@ -19,9 +19,10 @@ interface Window {
 
 /** Reads `Sat, Sun 2:00-5:00` or `weekends 2-4am Europe/Berlin`. Returns `undefined` for anything else. */
 export function parseWindow(text: string): Window | undefined {
-  const timeZone = ZONE.exec(text.trim())?.[1]
+  const zone = ZONE.exec(text.trim())?.[1]
+  const timeZone = zone && timeZoneOf(zone)
   const match = WINDOW.exec(text.trim().replace(ZONE, '').trim().toLowerCase())
-  if (match === null || (timeZone !== undefined && !isTimeZone(timeZone))) return undefined
+  if (match === null || (zone !== undefined && timeZone === undefined)) return undefined
   const [, named = '', start = '', end = ''] = match
   const words = named
     .replaceAll(/weekends?/g, 'sat-sun')
@@ -40,6 +41,13 @@ export function parseWindow(text: string): Window | undefined {
     .toSorted((a, b) => duration(a) - duration(b))
   const days = [...new Set(words.map((word) => word.slice(0, 3)))]
   return times && { days, from: formatTime(times.from), to: formatTime(times.to), timeZone }
+}
+
+/** Says which zone was probably meant, if the text ends with an unknown one. */
+export function misspeltZone(text: string): string | undefined {
+  const last = text.trim().split(/\s+/).at(-1) ?? ''
+  const closest = timeZoneOf(last) === undefined ? closestTimeZone(last) : undefined
+  return closest && `has an unknown time zone; did you mean ${closest}?`
 }
 
 /** The minutes since midnight that a time can mean. There are two if only the other time has `am` or `pm`. */

@@ -1,3 +1,5 @@
+import { didYouMean } from './edit-distance.ts'
+
 /**
  * The locations of the IANA time zone database (`zone.tab`, public domain), by area. With a fixed list, a spec is valid
  * on every runtime or on none. It has no abbreviations, which mislead: to Intl, `BST` is Bangladesh.
@@ -53,12 +55,31 @@ const LOCATIONS: Readonly<Record<string, string>> = {
     Pitcairn Pohnpei Port_Moresby Rarotonga Saipan Tahiti Tarawa Tongatapu Wake Wallis`,
 }
 
-/** True for `UTC` and for a name such as `Europe/Berlin`. */
-export function isTimeZone(name: string): boolean {
-  const isIn = ([area, locations]: readonly [string, string]): boolean =>
+function timeZones(): readonly string[] {
+  const places = Object.entries(LOCATIONS).flatMap(([area, locations]) =>
     locations
       .trim()
       .split(/\s+/)
-      .some((location) => `${area}/${location}` === name)
-  return name === 'UTC' || name === 'Etc/UTC' || Object.entries(LOCATIONS).some(isIn)
+      .map((location) => `${area}/${location}`),
+  )
+  return ['UTC', 'Etc/UTC', ...places]
+}
+
+/** True for `UTC` and for a name such as `Europe/Berlin`. */
+export function isTimeZone(name: string): boolean {
+  return timeZones().includes(name)
+}
+
+/** The zone that the text names in any letter case, with spaces or underscores. */
+export function timeZoneOf(text: string): string | undefined {
+  const wanted = text.trim().replaceAll(' ', '_').toLowerCase()
+  return timeZones().find((zone) => zone.toLowerCase() === wanted)
+}
+
+/** The zone that the text probably means. Only the place is compared, so that a shared area makes no two zones alike. */
+export function closestTimeZone(text: string): string | undefined {
+  const placeOf = (name: string): string => name.slice(name.lastIndexOf('/') + 1)
+  const zones = timeZones().filter((zone) => !zone.endsWith('UTC'))
+  const place = didYouMean(placeOf(text), zones.map(placeOf))
+  return zones.find((zone) => placeOf(zone) === place)
 }

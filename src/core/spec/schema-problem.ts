@@ -98,6 +98,8 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ['ram', 'memory'],
   ['ip', 'address'],
   ['vmid', 'id'],
+  ['tz', 'timeZone'],
+  ['zone', 'timeZone'],
 ])
 
 const KUBESPRAY_REMOVED = {

@@ -95,3 +95,15 @@ test('an unknown time zone is a problem of the spec', async () => {
   })
   expect(h.forge.comments.get(`${number}/plan`)).toMatch(/1 problem, no plan.*timeZone.*Europe\/Berlin/s)
 })
+
+test.each([
+  ['timeZone: asia/tokyo', /^(?!.*problem).*a new cluster/s],
+  ['timeZone: Asia/Tokio', /1 problem.*such as Asia\/Tokyo/s],
+  ['tz: Asia/Tokyo', /1 problem.*did you mean "timeZone"/s],
+])('a window with "%s" is read or corrected', async (zone, comment) => {
+  const h = await harness()
+  const number = await openAndPlan(h, {
+    spec: `${homeSpec()}  upgrades: { window: ${OPEN.replace(' }', `, ${zone} }`)} }\n`,
+  })
+  expect(h.forge.comments.get(`${number}/plan`)).toMatch(comment)
+})

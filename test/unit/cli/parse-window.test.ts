@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseWindow } from '../../../src/cli/setup/parse-window.ts'
+import { misspeltZone, parseWindow } from '../../../src/cli/setup/parse-window.ts'
 
 test.each([
   ['Sat 2-4am', ['sat'], '02:00', '04:00'],
@@ -19,6 +19,17 @@ test.each([
 test('reads a time zone after the times', () => {
   const window = { days: ['sat'], from: '02:00', to: '04:00', timeZone: 'America/New_York' }
   expect(parseWindow('sat 2-4am  America/New_York ')).toEqual(window)
+  expect(parseWindow('sat 2-4am america/new_york')).toEqual(window)
+})
+
+test.each([
+  ['sat 2-4am Europe/Berln', 'Europe/Berlin'],
+  ['sat 2-4am london', 'Europe/London'],
+  ['sat 2-4am Europe/Atlantis', undefined],
+  ['someday 2-4am Europe/Berlin', undefined],
+  ['sat 2-4am', undefined],
+])('for "%s", suggests the zone %s', (text, zone) => {
+  expect(misspeltZone(text)?.match(/mean (.*)\?/)?.[1]).toBe(zone)
 })
 
 test.each([

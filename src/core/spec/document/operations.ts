@@ -1,5 +1,5 @@
 import * as z from 'zod'
-import { isTimeZone } from '../../base/time-zone-names.ts'
+import { closestTimeZone, isTimeZone, timeZoneOf } from '../../base/time-zone-names.ts'
 import { DEFAULT_DRILL } from '../cluster-spec.ts'
 import {
   ageRecipient,
@@ -13,7 +13,7 @@ import {
   volumeSize,
 } from '../notation.ts'
 import { cronSpelling, endTimeSpelling, timeSpelling } from '../normalize/amounts.ts'
-import { spelled, SWITCH } from '../normalize/spelling.ts'
+import { spelled, SWITCH, textSpelling } from '../normalize/spelling.ts'
 import { booleanOf } from '../normalize/words.ts'
 import { helmValues } from './values.ts'
 
@@ -215,9 +215,13 @@ export const upgrades = z
           time.describe('The end time. Unless it is later than `from`, it is on the next day.'),
           endTimeSpelling,
         ),
-        timeZone: z
-          .string()
-          .refine(isTimeZone, 'must be UTC or the current IANA name of a place, such as Europe/Berlin')
+        timeZone: spelled(
+          z.string().refine(isTimeZone, {
+            error: ({ input }) =>
+              `must be UTC or the current IANA name of a place, such as ${closestTimeZone(String(input)) ?? 'Europe/Berlin'}`,
+          }),
+          textSpelling(/^([\w /-]+)$/, timeZoneOf),
+        )
           .optional()
           .describe('The IANA time zone of the days and times, such as `Europe/Berlin`. Without it, they are in UTC.'),
       })
