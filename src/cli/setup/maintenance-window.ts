@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { clusterFile } from '../../core/spec/layout.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { writablePath } from '../../forge/local/working-copy.ts'
-import { parseWindow } from './parse-window.ts'
+import { misspeltZone, parseWindow } from './parse-window.ts'
 import { isUntracked, type SetupContext } from './site.ts'
 
 const NONE = 'none'
@@ -19,8 +19,8 @@ export async function chooseMaintenanceWindow(
   const file = clusterFile(spec.name)
   const text = (await isUntracked(root, file)) ? readFileSync(writablePath(root, file), 'utf8') : ''
   if (spec.backup === undefined || !STARTER_UPGRADES.test(text)) {
-    if (options.window !== undefined && spec.upgrades.unattended !== true)
-      dialog.warn(`--window is ignored. Set \`upgrades.unattended\` in ${file}; see docs/how-to/upgrade-kubernetes.md.`)
+    if (options.window !== undefined)
+      dialog.warn(`--window is ignored, because ${file} is kept. See docs/how-to/keep-nodes-updated.md.`)
     return
   }
   const answer = await dialog.text({
@@ -32,7 +32,8 @@ export async function chooseMaintenanceWindow(
     validate: (typed) =>
       ['', NONE, 'no', 'never'].includes(typed.toLowerCase()) || parseWindow(typed) !== undefined
         ? undefined
-        : `must be like "${EXAMPLE}", "fri,sat 10pm-4am" or "03:00-05:00" for every day, or ${NONE}`,
+        : (misspeltZone(typed) ??
+          `must be like "${EXAMPLE}", "fri,sat 10pm-4am" or "03:00-05:00" for every day, or ${NONE}`),
   })
   const window = parseWindow(answer)
   if (window === undefined) return

@@ -45,7 +45,8 @@ export async function writeRepositoryFiles(
     written.push(...(await dialog.untilAccepted(writeCluster, machineSuspects)))
   }
   const spec = await readCluster(workspace, name)
-  if (source !== undefined || runner === undefined) await chooseMaintenanceWindow(context, spec)
+  if (source !== undefined || runner === undefined || call.options.window !== undefined)
+    await chooseMaintenanceWindow(context, spec)
   const previewSettings = await choosePreviews(context, true)
   if (runner === undefined) written.push(await writeRunnerFile({ ...context, previewSettings }, spec, connections))
   else warnAboutRunner(dialog, runner, repository, name)

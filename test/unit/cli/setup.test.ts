@@ -688,6 +688,15 @@ test('setup reads a range of days and a window that ends at 24:00', async () => 
   expect(place.read('clusters/home/cluster.yaml')).toContain("days: [fri, sat, sun, mon], from: '22:00', to: '00:00'")
 })
 
+test('a second setup sets a window that the first left out, and says so if it keeps the file', async () => {
+  await using forge = await simGitlab()
+  using place = await site(forge)
+  await place.setup(proxmox())
+  await place.setup([...proxmox(), '--window', 'sun 02:00-05:00'])
+  expect((await place.setup([...proxmox(), '--window', 'mon 02:00-05:00'])).out).toContain('--window is ignored')
+  expect(place.read('clusters/home/cluster.yaml')).toContain("days: [sun], from: '02:00'")
+})
+
 test('setup turns on unattended updates for a maintenance window, and rejects one that it cannot read', async () => {
   await using forge = await simGitlab()
   using place = await site(forge)
