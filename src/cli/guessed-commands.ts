@@ -1,12 +1,33 @@
 import type { CommandEntry } from './command.ts'
 
+const STOP =
+  'To shut a cluster down and keep it, run `slipway maintenance start CLUSTER`; to start it again, `slipway maintenance end CLUSTER`.'
+const DESTROY =
+  'To destroy a cluster, run `slipway config set CLUSTER lifecycle destroy`. Then merge the change and comment `/slipway destroy CLUSTER`, or run `slipway apply CLUSTER`. To leave it running without Slipway, run `slipway detach CLUSTER`.'
 const MERGE = 'Then merge the change, or run `slipway apply CLUSTER`.'
 
 /** What people type for something that has no command of that name, and how it is done. */
 const GUESSES: readonly (readonly [guesses: readonly string[], way: string])[] = [
+  [['destroy', 'delete', 'teardown', 'reset', 'uninstall'], DESTROY],
+  [['down'], `${STOP} ${DESTROY}`],
   [
-    ['destroy', 'delete', 'down', 'teardown', 'reset', 'uninstall'],
-    'To destroy a cluster, run `slipway config set CLUSTER lifecycle destroy`. Then merge the change and comment `/slipway destroy CLUSTER`, or run `slipway apply CLUSTER`. To leave it running without Slipway, run `slipway detach CLUSTER`.',
+    [
+      'stop',
+      'shutdown',
+      'poweroff',
+      'halt',
+      'pause',
+      'resume',
+      'maintenance stop',
+      'maintenance off',
+      'maintenance on',
+    ],
+    STOP,
+  ],
+  [['maintenance status'], 'To see whether a cluster is in maintenance, run `slipway status`.'],
+  [
+    ['dashboard', 'ui', 'web'],
+    '`slipway up` serves the dashboard, by default at http://127.0.0.1:8080. See docs/how-to/use-the-dashboard.md.',
   ],
   [
     ['node delete', 'node destroy', 'node rm', 'node down', 'node reset', 'node teardown', 'node uninstall'],

@@ -35,7 +35,7 @@ async function reportUsage(
   terminal: Terminal,
 ): Promise<number> {
   const words = args.filter((word) => !word.startsWith('-'))
-  const realWay = realWayOf(words, commands)
+  const realWay = realWayOf(words, commands) ?? (await usageHint(code, words))
   const isHelp = code.startsWith('commander.help')
   // A second line suggests a command with a similar spelling.
   const error = realWay === undefined ? message : message.replace(/\n.*/s, '')
@@ -54,9 +54,20 @@ async function reportUsage(
   return exitCode
 }
 
+/** How to write a command whose arguments were not understood. */
+async function usageHint(code: string, words: readonly string[]): Promise<string | undefined> {
+  const command = commands.find(({ name }) => `${words.join(' ')} `.startsWith(`${name} `))
+  if (command?.name === 'ssh' && code === 'commander.unknownOption')
+    return 'If the option belongs to the command on the machine, put `--` first: `slipway ssh MACHINE -- uname -a`.'
+  if (command === undefined || code !== 'commander.missingArgument') return undefined
+  return `Usage: \`slipway ${command.name} ${(await command.load()).arguments}\``
+}
+
 /** Maps `--version` and `help GROUP COMMAND` to commands. Commander's own `help` stops at the group. */
 function asCommand(argv: readonly string[]): readonly string[] {
   const [first, ...rest] = argv
-  if (first === '--version' || first === '-V') return ['version', ...rest]
+  const version = argv.findIndex((word) => word === '--version' || word === '-V')
+  const followsCommand = argv.slice(0, version).some((word) => commands.some(({ name }) => name.split(' ')[0] === word))
+  if (version >= 0 && !followsCommand) return argv.with(version, 'version')
   return first === 'help' && rest.length > 1 ? [...rest, '--help'] : argv
 }

@@ -23,12 +23,16 @@ export async function findMachine(
   const matches = all.filter(({ machine }) => machine.name === name.toLowerCase())
   const [found, second] = matches
   if (found !== undefined && second === undefined) return found
+  const hint =
+    cluster === undefined && built.some((spec) => spec.name === name)
+      ? `"${name}" is a cluster; name only the machine. `
+      : ''
   throw new Problem({
     code: 'cli.machine',
     ...(found === undefined
       ? {
           what: `there is no machine "${name}" in ${listNames(built.map((spec) => spec.name))}`,
-          remedy: `The machines are ${listNames([...new Set(all.map(({ machine }) => machine.name))])}.`,
+          remedy: `${hint}The machines are ${listNames([...new Set(all.map(({ machine }) => machine.name))])}.`,
         }
       : {
           what: `several clusters have a machine "${name}": ${listNames(matches.map(({ spec }) => spec.name))}`,

@@ -114,6 +114,7 @@ describe('ssh', () => {
 
   test('rejects an unknown or ambiguous name, and --json', async () => {
     expect(await ssh('w-9')).toMatchObject(refusal('The machines are cp-1, w-1'))
+    expect(await ssh('home', 'w-1')).toMatchObject(refusal('"home" is a cluster'))
     expect(await ssh('w-1', '--json')).toMatchObject({ status: 255, json: [{ problems: [{ code: 'cli.option' }] }] })
     const other = join(cluster.folder, 'clusters/lab')
     mkdirSync(other)

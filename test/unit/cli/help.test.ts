@@ -36,6 +36,13 @@ test.each([
   ['node ssh w-1', '`slipway ssh`'],
   ['restore', '`slipway backup restore` or `slipway dumps restore` or `slipway volumes restore`'],
   ['rotate', '--age-key'],
+  ['down', 'slipway maintenance start'],
+  ['shutdown home', 'slipway maintenance start'],
+  ['maintenance stop home', 'slipway maintenance end'],
+  ['maintenance status', 'slipway status'],
+  ['dashboard', 'slipway up'],
+  ['ssh w-1 uname -a', 'slipway ssh MACHINE -- '],
+  ['node reboot w-1', 'slipway node reboot <cluster> <machine>'],
 ])('"%s" fails with a pointer to the real way', async (line, way) => {
   const { status, out, err } = await run(line)
   expect({ status, out }).toEqual({ status: 1, out: '' })
@@ -60,6 +67,11 @@ test.each(['secrets delete a.yaml', 'backup create', 'logs --nonsense', 'node', 
     expect((await run(line)).err).not.toContain('→')
   },
 )
+
+test('--version may follow a global option, but not a command', async () => {
+  expect(await run('--json --version')).toEqual(await run('version --json'))
+  expect(await run('validate --version')).toMatchObject({ status: 1, err: expect.stringContaining('unknown option') })
+})
 
 test('a misspelt command gets the nearest one', async () => {
   expect((await run('vaildate')).err).toBe("error: unknown command 'vaildate'\n(Did you mean validate?)\n")
