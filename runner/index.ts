@@ -67,7 +67,7 @@ export { providers, proxmoxSetup } from './providers/index.ts'
 
 export { clusterDirectory, siteKey } from './state/file-keys.ts'
 export { fileKeystore, type Keystore } from './state/keystore.ts'
-export { readMaintenance } from './state/maintenance.ts'
+export { assertNoMaintenance, isInMaintenance, readMaintenance } from './state/maintenance.ts'
 export { storedRunIds, readRun } from './state/run-log.ts'
 export {
   enrolledFor,

@@ -2,7 +2,7 @@
 // the pause also holds for a cluster that was applied before the runner was enrolled.
 import { existsSync, readdirSync } from 'node:fs'
 import * as z from 'zod'
-import { Problem } from '../../src/core/base/problem.ts'
+import { maintenanceProblem } from '../../src/core/model/maintenance.ts'
 import type { Keystore } from './keystore.ts'
 import { readStateDocument } from './state-document.ts'
 
@@ -53,15 +53,6 @@ export function clustersInMaintenance(keys: Keystore): readonly string[] {
 /** @throws Problem `maintenance.active` */
 export function assertNoMaintenance(keys: Keystore, cluster: string): void {
   if (isInMaintenance(keys, cluster)) throw maintenanceProblem(cluster)
-}
-
-function maintenanceProblem(cluster: string): Problem {
-  return new Problem({
-    code: 'maintenance.active',
-    what: `${cluster} is in maintenance`,
-    remedy: `Run \`slipway maintenance end ${cluster}\` on the runner.`,
-    retry: 'later',
-  })
 }
 
 /** Both signals abort with Problem `maintenance.active`. */

@@ -64,7 +64,7 @@ export async function storedRecipient(keys: Keystore, spec: Owner): Promise<stri
   return identity === undefined ? undefined : ageRecipient(identity)
 }
 
-function hasCredentials(keys: Keystore, repository: string, cluster: string): boolean {
+export function hasCredentials(keys: Keystore, repository: string, cluster: string): boolean {
   return ['kubeconfig', IMPORT_RECORD].some((file) =>
     existsSync(keys.path(`${clusterDirectory(repository, cluster)}/${file}`)),
   )

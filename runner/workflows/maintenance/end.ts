@@ -10,6 +10,7 @@ import { targetOf } from '../../host/ssh-target.ts'
 import { lockOutChanges } from '../../state/change-lock.ts'
 import { fileKeystore, type Keystore } from '../../state/keystore.ts'
 import { forgetMaintenance, type MaintenanceRecord, readMaintenance } from '../../state/maintenance.ts'
+import { hasCredentials, repositoryOfCluster } from '../../state/stored-clusters.ts'
 import { siteProblems } from '../policy/policy.ts'
 import { isOff, readPower } from './power.ts'
 import {
@@ -61,10 +62,13 @@ export async function endMaintenance(request: MaintenanceRequest): Promise<EndRe
     return Promise.all(machines.map((machine) => startMachine(session, machine, record, withinMs)))
   }
   const controlPlanes = await start('control-plane')
+  // Only a job can finish creating the cluster, and the pause holds that job back.
+  const isCreated = hasCredentials(keys, repositoryOfCluster(keys, spec), spec.name)
   // Workers start even without the API, which the last wait then reports.
-  await attempt(session, shareOfTime(session, 0.4), (context) =>
-    awaitNoFaults(session, context, () => apiFaults(session)),
-  )
+  if (isCreated)
+    await attempt(session, shareOfTime(session, 0.4), (context) =>
+      awaitNoFaults(session, context, () => apiFaults(session)),
+    )
   const machines = [...controlPlanes, ...(await start('worker'))]
   const off = machines.filter(({ outcome }) => outcome === 'left-off').map(({ name }) => name)
   const failure = await attempt(session, shareOfTime(session, 1), async (context) => {
@@ -74,8 +78,9 @@ export async function endMaintenance(request: MaintenanceRequest): Promise<EndRe
 
   newStart.check()
   signal.throwIfAborted()
-  const problem = failure instanceof Problem ? unhealthy(spec.name, failure, request.force) : undefined
-  const isPaused = problem !== undefined && !request.force
+  const staysPaused = isCreated && !request.force
+  const problem = failure instanceof Problem ? unhealthy(spec.name, failure, !staysPaused) : undefined
+  const isPaused = problem !== undefined && staysPaused
   if (!isPaused) forgetMaintenance(keys, spec.name)
   return { machines, problem, isPaused }
 }
@@ -185,11 +190,11 @@ async function awaitNoFaults(
   })
 }
 
-function unhealthy(cluster: string, cause: Problem, isForced: boolean): ProblemFields {
+function unhealthy(cluster: string, cause: Problem, hasEnded: boolean): ProblemFields {
   return {
     code: 'maintenance.unhealthy',
     what: `${cluster} is not healthy: ${cause.what}`,
-    remedy: isForced
+    remedy: hasEnded
       ? `Find the cause with \`slipway doctor ${cluster}\`. Drained nodes stay cordoned until the next run.`
       : 'Fix the cause and run this again. If the repair needs a job or a restore, end the pause with --force.',
     retry: 'later',

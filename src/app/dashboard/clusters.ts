@@ -5,6 +5,7 @@ import type { KeyRow } from '../../core/report/rotation/key-table.ts'
 import type { App } from '../app.ts'
 import { type CurrentDrift, currentDrift, isApplied } from '../status/current-drift.ts'
 import { problemResponse } from '../problem-response.ts'
+import { enrolledRunners, isInMaintenance } from '../runners/eligible-runners.ts'
 import { clusterKeyStatus } from '../status/key-status.ts'
 import { lastRollouts } from '../status/rollouts.ts'
 import {
@@ -26,6 +27,7 @@ export interface ClusterView {
   readonly keys: readonly KeyRow[]
   readonly job?: JobDocument | undefined
   readonly facts?: FactsDocument | undefined
+  readonly inMaintenance?: boolean
   readonly spec?: InspectionDocument['spec']
   /** Newest first. */
   readonly rollouts?: readonly RolloutStatus[]
@@ -80,6 +82,7 @@ async function loadView(
       keys: (await clusterKeyStatus(app, repo, cluster)).keys,
       job,
       facts,
+      inMaintenance: isInMaintenance(await enrolledRunners(app, repo), cluster, await app.store.now()),
       spec: inspection?.spec,
       rollouts: await lastRollouts(app, repo, cluster),
       drift: currentDrift(document, job, inspection),

@@ -20,7 +20,7 @@ import {
 } from '../state/documents.ts'
 import { keyStatus, appTokenRows, runnerKeyRows } from '../status/key-status.ts'
 import { plannerMismatch } from '../runners/planner-mismatch.ts'
-import { eligibleRunners, enrolledRunners } from '../runners/eligible-runners.ts'
+import { eligibleRunners, enrolledRunners, isInMaintenance } from '../runners/eligible-runners.ts'
 import { configError } from '../runners/runner-denials.ts'
 
 /** A pull request's run comment: its jobs and rotations. `undefined` if there are none. */
@@ -58,6 +58,7 @@ export async function runComment(
       result: document.result,
       dashboardUrl: clusterUrl(app, pull.repo, cluster),
       runners: runners.length,
+      inMaintenance: isInMaintenance(enrolled, cluster, now),
       ...(mismatches.length > 0 && { plannerMismatches: mismatches }),
       ...(plan && { steps: plan.steps }),
       ...(pending && { destroys: pending.destroys }),

@@ -99,11 +99,11 @@ async function pollCluster(
   const { cluster: name, wanted: desired } = cluster
   const state = await loadCluster(app, context, cluster)
   if (request.watches && state.eligible && hasWatchList(cluster)) result.watched.push(cluster)
-  if (isInMaintenance(context.runners, name, now)) return
   const isActive = state.jobState === 'queued' || state.jobState === 'running'
+  if (isActive && context.runnerChanged) await scheduleTask(app, CHECK_CLUSTER, cluster)
+  if (isInMaintenance(context.runners, name, now)) return
   if (state.jobState === 'queued' && state.eligible)
     result.queuedMs = Math.min(result.queuedMs ?? Infinity, Date.parse(now) - Date.parse(state.jobSince ?? now))
-  if (isActive && context.runnerChanged) await scheduleTask(app, CHECK_CLUSTER, cluster)
 
   const claim = mayClaimJob(state, request.idle, result) ? await claimJob(app, cluster, runner, request) : undefined
   if (claim?.outcome === 'claimed') result.job = claim.job

@@ -128,6 +128,11 @@ async function planOne(
   const { cluster, spec, problems } = at
   if (spec === undefined) return { cluster, problems, denied: [] }
   try {
+    if (source.from === 'live') {
+      // A plan for stopped machines would describe the shutdown, not the change.
+      const { assertNoMaintenance, fileKeystore } = await import('../../../runner/index.ts')
+      assertNoMaintenance(fileKeystore(source.config.state), cluster)
+    }
     const facts = await readFacts(source, spec)
     const unknown = missingHostKeysProblem(spec, facts)
     if (unknown !== undefined) throw unknown

@@ -10,6 +10,7 @@ import { forgeFindings } from './forges/index.ts'
 import { binaryFindings } from './programs.ts'
 import { remoteFindings } from './remote.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
+import { maintenanceProblem } from '../../core/model/maintenance.ts'
 import { describeDetached } from '../../core/model/detached.ts'
 
 /** The app's health endpoint responds immediately. */
@@ -106,10 +107,23 @@ async function checkMachines(
   config: RunnerConfig,
   show: (found: readonly Finding[]) => void,
 ): Promise<void> {
-  const { backupFindings, diagnoseCluster, dryRunFindings, egressFindings, hasMachines, providers, withLan } =
-    await import('../../../runner/index.ts')
+  const {
+    backupFindings,
+    diagnoseCluster,
+    dryRunFindings,
+    egressFindings,
+    fileKeystore,
+    hasMachines,
+    isInMaintenance,
+    providers,
+    withLan,
+  } = await import('../../../runner/index.ts')
   // The state directory may belong to another user.
   const state = await runCheck('state', async () => {
+    if (isInMaintenance(fileKeystore(config.state), spec.name)) {
+      const { what, remedy } = maintenanceProblem(spec.name)
+      show([{ about: `cluster ${spec.name}`, state: 'warning', what, ...(remedy && { remedy }) }])
+    }
     await withLan(config, spec, { fence: 0 }, async (lan) => {
       if (lan.detached !== undefined)
         return show([

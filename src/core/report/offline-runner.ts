@@ -12,3 +12,8 @@ export function offlineSince({ leaseUntil }: Running, now: number): Instant | un
   const until = Date.parse(leaseUntil)
   return until > now ? undefined : new Date(until - LEASE_MS).toISOString()
 }
+
+/** True if the job waits for a runner to start or resume it. */
+export function isUnclaimed(job: Job, now: number): boolean {
+  return job.state === 'queued' || (job.state === 'running' && offlineSince(job, now) !== undefined)
+}

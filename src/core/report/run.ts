@@ -17,7 +17,7 @@ import { fit, folded } from './fit.ts'
 import { type KeyRow, keyTable } from './rotation/key-table.ts'
 import { problemLocation } from './problem.ts'
 import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
-import { offlineSince } from './offline-runner.ts'
+import { isUnclaimed, offlineSince } from './offline-runner.ts'
 import { stepLabels } from './step-labels.ts'
 
 /** A job, with the links that stay valid after it has ended. */
@@ -58,6 +58,8 @@ export interface ClusterRunReport extends RunRecord {
   readonly plannerMismatches?: readonly string[]
   /** The runner that holds the lease was revoked and cannot resume. */
   readonly holderRevoked?: boolean
+  /** A runner has paused the cluster with `slipway maintenance start`. */
+  readonly inMaintenance?: boolean
 }
 
 export interface RunReport {
@@ -187,7 +189,15 @@ function runLink({ order, logUrl }: NonNullable<RunRecord['successor']>, from: J
 
 function currentRun(run: ClusterRunReport, now: number, full: boolean, prefix: PullRequestPrefix): readonly string[] {
   const { cluster, job, successor, facts } = run
-  const parts = [`### ${inlineCode(cluster)}: ${runTitle(run, now)}`, destructionList(run.destroys ?? [])]
+  const destroys = destructionList(run.destroys ?? [])
+  if (run.inMaintenance === true && isUnclaimed(job, now))
+    return [
+      `### ${inlineCode(cluster)}: paused for maintenance`,
+      destroys,
+      `**Next:** run ${inlineCode(`slipway maintenance end ${cluster}`)} on the runner. The job then continues automatically.`,
+      footer(run, run.dashboardUrl),
+    ]
+  const parts = [`### ${inlineCode(cluster)}: ${runTitle(run, now)}`, destroys]
   switch (job.state) {
     case 'waiting':
       parts.push(sentence(job.why), next(job.why, 'Comment `/slipway apply` to apply the current spec.'))

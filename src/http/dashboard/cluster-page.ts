@@ -41,6 +41,7 @@ import {
   table,
 } from './widgets.ts'
 import { volumesSection } from './volumes-section.ts'
+import { maintenanceProblem } from '../../core/model/maintenance.ts'
 import { detachedProblem } from '../../core/model/detached.ts'
 
 const IMPORTED = html`<p class="card quiet">
@@ -94,6 +95,7 @@ function notices(view: ClusterView, now: number): readonly Content[] {
     return [
       notice('quiet', { what: 'The spec was deleted from the default branch. Slipway leaves the machines alone.' }),
     ]
+  if (view.inMaintenance) return [notice('warn', maintenanceProblem(document.cluster).toJSON())]
   const gitops = view.facts?.facts.gitops
   const failure = gitops && engineProblem(gitops.engine, gitops.status, document.cluster)
   const stale = { what: 'No runner has inspected this cluster recently.', remedy: 'Check that its runner is online.' }

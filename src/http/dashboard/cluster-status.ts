@@ -26,6 +26,7 @@ export function clusterStatus(view: ClusterView, now: number): Status {
   const [job, facts] = [view.job?.job, view.facts?.facts]
   if (facts?.detached) return ['quiet', 'Detached']
   if (document.orphaned) return ['quiet', 'Spec deleted']
+  if (view.inMaintenance) return ['warn', 'In maintenance']
   if (job?.state === 'running' && offlineSince(job, now) !== undefined) return ['warn', 'Runner offline']
   const unfinished = job && UNFINISHED[job.state]
   if (unfinished) return unfinished

@@ -155,9 +155,22 @@ describe('kubeadm on VMs', () => {
     expect(await site.stepsLeft(spec)).toEqual([])
   })
 
-  test('apply is refused in maintenance', async () => {
+  test('plan and apply are refused in maintenance, and other commands name the pause', async () => {
     pauseCluster(site.keys)
     expect((await cluster.run('apply', 'home', '--yes')).err).toContain('maintenance.active')
+    expect(await cluster.run('plan')).toMatchObject({ status: 1, out: expect.stringContaining('maintenance.active') })
+    expect((await cluster.run('plan', '--facts', 'none')).status).toBe(2)
+    expect(await cluster.run('node', 'list')).toMatchObject({ status: 0, err: expect.stringContaining('end home') })
+    expect((await cluster.run('doctor', '--skip-app')).out).toContain('home is in maintenance')
+  })
+
+  test('the pause of a cluster that was never created ends without --force', async () => {
+    pauseCluster(site.keys, 'lab')
+    const home = await request({})
+    const never = { config: { ...home.config, clusters: ['lab'] }, spec: { ...home.spec, name: 'lab' } }
+    const problem = { code: 'maintenance.unhealthy', what: expect.stringContaining('no admin credentials') }
+    expect(await end(never)).toMatchObject({ problem, isPaused: false })
+    expect(isInMaintenance(site.keys, 'lab')).toBe(false)
   })
 
   test('rejects bad options, and pauses nothing', async () => {

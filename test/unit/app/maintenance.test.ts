@@ -25,3 +25,17 @@ test("a rollout's time does not run out in maintenance", async () => {
   expect(await lastRollouts(h.app, h.forge.repo, 'home')).toMatchObject([{ held: true, result: undefined }])
   expect(sent).toEqual([])
 })
+
+test('the run comment names the pause for as long as it lasts', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  const number = await merged(h)
+  const commentAfterPoll = async (maintenance: string[]) => {
+    await runner.poll({ maintenance, idle: false })
+    await h.wait(10_000)
+    return h.forge.comments.get(`${number}/run`)
+  }
+  expect(await commentAfterPoll(['other'])).toContain('`home`: queued')
+  expect(await commentAfterPoll(['home'])).toMatch(/paused for maintenance.*slipway maintenance end home/s)
+  expect(await commentAfterPoll(['other'])).toContain('`home`: queued')
+})

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { clusterPath } from '../../../src/app/dashboard-links.ts'
 import type { ClusterView } from '../../../src/app/dashboard/clusters.ts'
 import { clusterStatus } from '../../../src/http/dashboard/cluster-status.ts'
 import { type ClusterDocument, type FactsDocument, type JobDocument, keys } from '../../../src/app/state/documents.ts'
@@ -452,4 +453,17 @@ test.each([
     facts: { receivedAt: new Date(0).toISOString(), facts: { kubernetes: { nodes: { desk: { ready } } }, health } },
   }
   expect(clusterStatus(view as unknown as ClusterView, 0)[1]).toBe(badge)
+})
+
+test('the pages name the pause of a cluster in maintenance', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  await merged(h)
+  await runner.poll({ maintenance: ['home'] })
+  const user = visitor(h)
+  await user.signIn()
+  expect(await user.text('/')).toContain('In maintenance')
+  const page = await user.text(clusterPath(h.forge.repo, 'home'))
+  expect(page).toContain('slipway maintenance end home')
+  expect(page).not.toContain('Waiting for a runner')
 })

@@ -18,7 +18,7 @@ export const maintenanceEnd: CommandSpec<MaintenanceOptions> = {
   exits: {
     0: 'the cluster is healthy and the pause has ended, or it was not in maintenance',
     1: 'error',
-    2: 'the cluster did not become healthy; without --force it stays paused',
+    2: 'the cluster did not become healthy; without --force it stays paused, unless it was never created',
     130: 'interrupted',
   },
   run: (call) =>

@@ -1,4 +1,11 @@
-import { type ListedNode, listNodes, type RunnerConfig, withExistingCluster } from '../../../../runner/index.ts'
+import {
+  fileKeystore,
+  isInMaintenance,
+  type ListedNode,
+  listNodes,
+  type RunnerConfig,
+  withExistingCluster,
+} from '../../../../runner/index.ts'
 import { count } from '../../../core/base/count.ts'
 import type { ProblemFields } from '../../../core/base/problem.ts'
 import { visible } from '../../../core/report/escape.ts'
@@ -6,6 +13,7 @@ import { terminalProblems } from '../../../core/report/terminal.ts'
 import type { CommandSpec } from '../../command.ts'
 import { asProblem } from '../../output/failure.ts'
 import { table } from '../../output/table.ts'
+import { maintenanceText } from '../../status/maintenance.ts'
 import { openWorkspace, type ParsedCluster, readClusters } from '../../workspace/clusters.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
 
@@ -23,10 +31,14 @@ export const nodeList: CommandSpec<unknown> = {
   output:
     "{ clusters: { cluster: string, nodes?: { name, role, status, ready: boolean, version, address, cordonedBy: 'slipway' | 'user' | null, cpu?: number, memory?: number }[], problems: Problem[] }[] }",
   exits: { 0: 'the nodes of all clusters were listed', 1: 'error' },
-  async run({ args, globals, terminal, invocation, print, json }) {
+  async run({ args, globals, terminal, invocation, print, printError, json }) {
     const workspace = await openWorkspace(globals, terminal)
     const parsed = await readClusters(workspace, args)
     const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
+    // Part of a paused cluster may be running, so it is still read.
+    for (const { cluster } of parsed)
+      if (isInMaintenance(fileKeystore(config.state), cluster))
+        printError(maintenanceText(cluster, undefined, invocation))
     const clusters = await Promise.all(parsed.map((cluster) => readClusterNodes(cluster, config)))
     print(clusters.map((cluster) => nodesText(cluster, invocation)).join('\n'))
     json({ clusters })
