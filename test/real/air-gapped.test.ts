@@ -107,8 +107,13 @@ done > /etc/containers/registries.conf.d/lab.conf
     const { exit, said } = await on(mirror, [world_, packages, manifests, web, copies, 'cat images'].join('\n'))
     expect([exit, exit === 0 ? '' : said.slice(-2_000)]).toEqual([0, ''])
     images = said.slice(said.lastIndexOf('registry.k8s.io/kube-apiserver'))
-    expect(images.trim().split('\n')).toHaveLength(12)
-    expect(images).toContain('ghcr.io/fluxcd/source-controller:v1.9.3')
+    expect(images.trim().split('\n')).toHaveLength(13)
+    expect(images.match(/(?<=^ghcr\.io\/fluxcd\/).+/gm)?.toSorted()).toEqual([
+      'helm-controller:v1.6.4',
+      'kustomize-controller:v1.9.4',
+      'notification-controller:v1.9.3',
+      'source-controller:v1.9.3',
+    ])
   })
 
   test('its check from a machine passes, and names anything that is missing', async () => {
