@@ -212,7 +212,7 @@ export async function cloneRepository({ forge, directory }: RecoveryWorld) {
 }
 
 interface Pod {
-  readonly metadata: { readonly name: string; readonly uid: string }
+  readonly metadata: { readonly name: string; readonly uid: string; readonly deletionTimestamp?: string }
   readonly status: {
     readonly phase: string
     readonly containerStatuses?: readonly { readonly ready: boolean; readonly restartCount: number }[]
@@ -220,10 +220,14 @@ interface Pod {
 }
 
 export function podsIn(json: string) {
-  return (JSON.parse(json) as { readonly items: readonly Pod[] }).items.map(({ metadata: { name, uid }, status }) => ({
-    name,
-    uid,
-    ready: status.phase === 'Running' && (status.containerStatuses ?? []).every(({ ready }) => ready),
+  return (JSON.parse(json) as { readonly items: readonly Pod[] }).items.map(({ metadata, status }) => ({
+    name: metadata.name,
+    uid: metadata.uid,
+    // A terminating pod, such as the CoreDNS pod that moved to a new worker, reports ready until it is gone.
+    ready:
+      metadata.deletionTimestamp === undefined &&
+      status.phase === 'Running' &&
+      (status.containerStatuses ?? []).every(({ ready }) => ready),
     restarts: status.containerStatuses?.map(({ restartCount }) => restartCount),
   }))
 }
