@@ -25,12 +25,14 @@ import (
 	webhookoptions "github.com/cert-manager/cert-manager/pkg/webhook/options"
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
 	apiextensions "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
 	kubescheme "k8s.io/client-go/kubernetes/scheme"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	// Each of these registers a controller or an issuer.
 	_ "github.com/cert-manager/cert-manager/pkg/controller/acmechallenges"
@@ -154,7 +156,9 @@ func runInjector(ctx context.Context, flags *pflag.FlagSet) error {
 	}
 	// The injector derives its field manager from the user agent.
 	config := util.RestConfigWithUserAgent(ctrl.GetConfigOrDie(), "cainjector")
-	manager, err := ctrl.NewManager(config, ctrl.Options{Scheme: scheme})
+	// As upstream: the injector watches only the metadata of Secrets, and does not retry if a cache lacks a new one.
+	uncached := client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}}
+	manager, err := ctrl.NewManager(config, ctrl.Options{Scheme: scheme, Client: uncached})
 	if err != nil {
 		return err
 	}
