@@ -82,11 +82,12 @@ async function checkDashboard(cluster: ComponentCluster, components: readonly st
     )
     for (const [node, memory] of await memoryByNode(cluster))
       expectMemory(await rowOf(page, 'Nodes', node), /CPU \d+%, memory (\d+)%/, memory)
-    for (const name of [...components, 'flannel', 'apps'])
+    for (const name of [...components, 'flannel'])
       expect({ name, row: await rowOf(page, 'Components', name) }).toEqual({
         name,
         row: expect.stringContaining('healthy'),
       })
+    expect(await rowOf(page, 'Apps', 'hello DaemonSet in hello')).toContain('healthy')
   } finally {
     await page.screenshot({ path: SCREENSHOT, fullPage: true })
     console.log(`The cluster's page: ${SCREENSHOT}`)
