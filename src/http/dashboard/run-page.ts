@@ -2,13 +2,15 @@ import { html } from 'hono/html'
 import { clusterPath } from '../../app/dashboard-links.ts'
 import type { App } from '../../app/app.ts'
 import { readableRepository, type Viewer } from '../../app/dashboard/sessions.ts'
+import { enrolledRunners, isInMaintenance } from '../../app/runners/eligible-runners.ts'
 import { type JobDocument, keys, type LogDocument, type StoredPlan } from '../../app/state/documents.ts'
 import { listAll } from '../../app/state/update-document.ts'
 import { count } from '../../core/base/count.ts'
 import { formatDuration } from '../../core/base/duration.ts'
 import { formatLog } from '../../core/base/instant.ts'
 import { noProgress, type Progress } from '../../core/model/job.ts'
-import { offlineSince } from '../../core/report/offline-runner.ts'
+import { maintenanceProblem } from '../../core/model/maintenance.ts'
+import { isUnclaimed, offlineSince } from '../../core/report/offline-runner.ts'
 import { headline } from '../../core/report/plan-summary.ts'
 import { type Markup, page } from './layout.ts'
 import { activeRefresh, duration, progressBar, RUN_STATES, runNotice } from './run-status.ts'
@@ -20,6 +22,7 @@ import {
   forgeLink,
   inline,
   mark,
+  notice,
   pullRequestLink,
   relativeTime,
   section,
@@ -51,7 +54,9 @@ export async function runPage(
   if (readersOnly && repository === undefined) return undefined
   const output = (await listAll<LogDocument>(app.store, keys.logs(id))).map(({ value }) => value.text).join('')
   const { order } = job
-  const now = Date.parse(await app.store.now())
+  const instant = await app.store.now()
+  const now = Date.parse(instant)
+  const isPaused = isUnclaimed(job, now) && isInMaintenance(await enrolledRunners(app, repo), order.cluster, instant)
   const title = repository && (await runTitle(app, stored))
   const status = RUN_STATES[job.state]
   const notes = job.state === 'succeeded' ? job.notes : []
@@ -69,7 +74,7 @@ export async function runPage(
         ${badge(status)} ${title !== undefined && html`<p>${title}</p>`}
         ${plan && html`<p class="quiet">Plan <code>${order.planDigest.slice(0, 8)}</code>: ${headline(plan)}</p>`}
       </div>
-      <div>${runNotice(job, now)}</div>
+      <div>${isPaused ? notice('warn', maintenanceProblem(order.cluster).toJSON()) : runNotice(job, now)}</div>
       ${figures([
         ['Repository', repository && forgeLink(repository, '', repository.fullName)],
         ['Change', pullRequestLink(repo, repository, order)],

@@ -466,4 +466,9 @@ test('the pages name the pause of a cluster in maintenance', async () => {
   const page = await user.text(clusterPath(h.forge.repo, 'home'))
   expect(page).toContain('slipway maintenance end home')
   expect(page).not.toContain('Waiting for a runner')
+
+  const run = /href="(\/runs\/[\w-]+)"/.exec(page)![1]!
+  expect(await user.text(run)).toContain('slipway maintenance end home')
+  await runner.poll({ idle: false })
+  expect(await user.text(run)).toContain('Waiting for a runner')
 })
