@@ -1,6 +1,7 @@
 import { engineOf } from '../../../src/blueprint/engines.ts'
-import { describeReadiness, isApp, isCarrier, workloadSummarizer } from '../../../src/core/health/apps.ts'
+import { describeReadiness, isCarrier, workloadSummarizer } from '../../../src/core/health/apps.ts'
 import { WORKLOAD_KINDS } from '../../../src/core/health/workload.ts'
+import { KUBERNETES, workloadOwners } from '../../../src/core/health/workload-owners.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { conditionOf, shortMessage } from '../../../src/core/model/conditions.ts'
 import type { WatchedObject } from '../../../src/core/model/gitops-engine.ts'
@@ -19,10 +20,7 @@ export interface ComponentHealth {
   readonly message: string
 }
 
-/** Kubernetes' own workloads, such as CoreDNS and kube-proxy. */
-const SYSTEM = { name: 'kubernetes', namespace: 'kube-system', watched: [] }
-
-/** The health of each component, from the engine's objects for it and the workloads in its namespace that are not apps. */
+/** The health of each component, from the engine's objects for it and its workloads. */
 export async function componentHealth(
   { spec, engine, clock }: ClusterLan,
   kube: KubeApi,
@@ -34,36 +32,38 @@ export async function componentHealth(
   const unread = WORKLOAD_KINDS.filter((kind) => forbidden.has(kind))
   const summarize = workloadSummarizer(observed, clock.now())
   const platform = platformOf({ spec, engine })
-  const workloadsOf = (name: string, namespace: string): readonly KubeObject[] => {
-    const isChart = Object.hasOwn(spec.charts ?? {}, name)
-    const inside = observed.workloads.filter(({ metadata }) => metadata.namespace === namespace)
-    return isCarrier(name) ? [] : inside.filter((workload) => isChart || !isApp(workload, platform))
-  }
   const rootMessage = engine.readStatus(root).message
   const components = componentsOf(spec).map((one) => ({ ...one, watched: engine.watchedComponents([one]) }))
+  const owners = new Map(observed.workloads.map((one) => [one, workloadOwners(one, components, platform)]))
+  const workloadsOf = (name: string): readonly KubeObject[] =>
+    observed.workloads.filter((one) => owners.get(one)?.includes(name))
   const { existing } = spec.gitops
   const usersOwn =
     existing === undefined ? [] : (await syncObjects(existing, kube)).map((object) => syncHealth(existing, object))
   const health = await Promise.all(
-    [SYSTEM, ...components].map(async ({ name, namespace, watched }): Promise<ComponentHealth> => {
-      const objects = await read(watched)
-      if (watched.length > 0 && objects.length === 0)
-        return { name, namespace, state: 'missing', message: 'the GitOps engine has not created it' }
-      const { state, message = '' } = engine.readStatus(root, objects)
-      if (state === 'failed' && message !== rootMessage)
-        return { name, namespace, state: 'failed', message: redact(message) }
-      const own = workloadsOf(name, namespace).map(summarize)
-      const unready = own.flatMap((one) => (one.reason === undefined ? [] : `${one.name} ${describeReadiness(one)}`))
-      if (unready.length > 0) return { name, namespace, state: 'degraded', message: unready.join(', ') }
-      // Its workloads may not exist yet.
-      const pending = objects.map((object) => conditionOf(object, 'Ready')).find((one) => one && one.status !== 'True')
-      if (pending !== undefined)
-        return { name, namespace, state: 'degraded', message: redact(shortMessage(pending.message || 'not ready')) }
-      if (unread.length > 0 && !isCarrier(name))
-        return { name, namespace, state: 'degraded', message: `the runner may not list ${unread.join(', ')}` }
-      const ready = own.length === 0 ? 'no workloads' : `${own.length}/${own.length} workloads ready`
-      return { name, namespace, state: 'healthy', message: ready }
-    }),
+    [{ ...KUBERNETES, watched: [] }, ...components].map(
+      async ({ name, namespace, watched }): Promise<ComponentHealth> => {
+        const objects = await read(watched)
+        if (watched.length > 0 && objects.length === 0)
+          return { name, namespace, state: 'missing', message: 'the GitOps engine has not created it' }
+        const { state, message = '' } = engine.readStatus(root, objects)
+        if (state === 'failed' && message !== rootMessage)
+          return { name, namespace, state: 'failed', message: redact(message) }
+        const own = workloadsOf(name).map(summarize)
+        const unready = own.flatMap((one) => (one.reason === undefined ? [] : `${one.name} ${describeReadiness(one)}`))
+        if (unready.length > 0) return { name, namespace, state: 'degraded', message: unready.join(', ') }
+        // Its workloads may not exist yet.
+        const pending = objects
+          .map((object) => conditionOf(object, 'Ready'))
+          .find((one) => one && one.status !== 'True')
+        if (pending !== undefined)
+          return { name, namespace, state: 'degraded', message: redact(shortMessage(pending.message || 'not ready')) }
+        if (unread.length > 0 && !isCarrier(name))
+          return { name, namespace, state: 'degraded', message: `the runner may not list ${unread.join(', ')}` }
+        const ready = own.length === 0 ? 'no workloads' : `${own.length}/${own.length} workloads ready`
+        return { name, namespace, state: 'healthy', message: ready }
+      },
+    ),
   )
   return [...health.filter(({ name, state }) => !isCarrier(name) || state !== 'healthy'), ...usersOwn]
 }

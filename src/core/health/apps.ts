@@ -25,15 +25,21 @@ const ENGINE_NAMESPACE = /^(?:flux-system|argocd|cattle-[a-z-]*system|fleet-syst
  * True for a workload outside the namespaces of Kubernetes and the components. Inside them, it must have been applied by
  * one of the user's own Flux or Argo CD objects.
  */
-export function isApp({ metadata }: KubeObject, platform: Platform): boolean {
-  const { namespace = '', labels = {}, annotations = {} } = metadata
+export function isApp(workload: KubeObject, platform: Platform): boolean {
+  const { namespace = '' } = workload.metadata
   if (ENGINE_NAMESPACE.test(namespace)) return false
   if (namespace !== 'kube-system' && !platform.namespaces.has(namespace)) return true
-  const unit =
+  const unit = applyingUnit(workload)
+  return unit !== undefined && !platform.units.has(unit)
+}
+
+/** The name of the Flux or Argo CD object that applied a workload. */
+export function applyingUnit({ metadata: { labels = {}, annotations = {} } }: KubeObject): string | undefined {
+  return (
     labels['helm.toolkit.fluxcd.io/name'] ??
     labels['kustomize.toolkit.fluxcd.io/name'] ??
     annotations['argocd.argoproj.io/tracking-id']?.split(':')[0]
-  return unit !== undefined && !platform.units.has(unit)
+  )
 }
 
 const clip = (value: string): string => value.slice(0, HEALTH_LIMITS.text)

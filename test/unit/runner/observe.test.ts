@@ -155,6 +155,19 @@ test('tells degraded, missing and failed components apart', async () => {
   expect(await states(source, waiting)).toMatchObject({ 'local-path': 'degraded' })
 })
 
+test('a failing workload does not degrade the other components of its namespace', async () => {
+  const components = '{ engine: flux }\n  components: { metrics-server: { insecureKubeletTls: true } }'
+  const shared = { ...lan, spec: parsed(clusterText().replace('{ engine: flux }', components)) }
+  const release = object('HelmRelease', 'flux-system', 'metrics-server', {})
+  const degradedBy = async (name: string, labels: object) => {
+    const fields = { metadata: { name, namespace: 'kube-system', labels }, spec: { replicas: 1 } }
+    const health = await componentHealth(shared, kubeWith(release, object('Deployment', 'kube-system', name, fields)))
+    return health.filter(({ state }) => state === 'degraded').map((one) => one.name)
+  }
+  expect(await degradedBy('coredns', {})).toEqual(['kubernetes'])
+  expect(await degradedBy('metrics', { 'helm.toolkit.fluxcd.io/name': 'metrics-server' })).toEqual(['metrics-server'])
+})
+
 test.each([
   ['problem', 'decryption failed for db: cannot get sops data key'],
   ['warning', 'path not found'],
