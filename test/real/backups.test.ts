@@ -10,6 +10,7 @@ import { newAgeKey } from '../../src/secrets/age.ts'
 import { starterPolicy, starterSops } from '../../templates/starters/repository.ts'
 import { type NtfyServer, startNtfy } from '../support/ntfy-server.ts'
 import { ARTIFACT_CACHE, missingForCi } from './artifact-cache.ts'
+import { runLogged } from './checkout.ts'
 import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
 import { FILE, REPOSITORY } from './environment.ts'
 import { codeBlocks } from './guide.ts'
@@ -53,14 +54,7 @@ describe.skipIf(missing !== undefined)(`backups in S3${missing === undefined ? '
     ntfy?.[Symbol.dispose]()
   })
 
-  /** Runs commands in the checkout, and logs them with their output. */
-  const run = async (commands: string): Promise<string> => {
-    const output = await cluster.checkout.run(commands).catch((error: Error & { stdout?: string }) => {
-      throw new Error(`${error.message}\n${error.stdout}`)
-    })
-    console.log(`$ ${commands.trim()}\n${output}`)
-    return output
-  }
+  const run = (commands: string): Promise<string> => runLogged(cluster.checkout, commands)
   /** Runs statements as the application's role. */
   const sql = (statements: string): Promise<string> =>
     cluster.kubectl(

@@ -80,3 +80,12 @@ export async function openCheckout(site: RealEnvironment): Promise<Checkout> {
   writeFileSync(join(folder, '.git/info/exclude'), 'runner.yaml\nproxmox-token\n')
   return checkout
 }
+
+/** Runs commands in the checkout, and logs them with their output. */
+export async function runLogged(checkout: Checkout, commands: string): Promise<string> {
+  const output = await checkout.run(commands).catch((error: Error & { stdout?: string }) => {
+    throw new Error(`${error.message}\n${error.stdout}`)
+  })
+  console.log(`$ ${commands.trim()}\n${output}`)
+  return output
+}

@@ -9,6 +9,7 @@ import { newAgeKey } from '../../src/secrets/age.ts'
 import { starterSops } from '../../templates/starters/repository.ts'
 import { type NtfyServer, startNtfy } from '../support/ntfy-server.ts'
 import { ARTIFACT_CACHE, missingForCi } from './artifact-cache.ts'
+import { runLogged } from './checkout.ts'
 import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
 import { REPOSITORY } from './environment.ts'
 
@@ -45,14 +46,7 @@ describe.skipIf(missing !== undefined)(`the restore drill${missing === undefined
     ntfy?.[Symbol.dispose]()
   })
 
-  /** Runs commands in the checkout, and logs them with their output. */
-  const run = async (commands: string): Promise<string> => {
-    const output = await cluster.checkout.run(commands).catch((error: Error & { stdout?: string }) => {
-      throw new Error(`${error.message}\n${error.stdout}`)
-    })
-    console.log(`$ ${commands}\n${output}`)
-    return output
-  }
+  const run = (commands: string): Promise<string> => runLogged(cluster.checkout, commands)
   const kubectl = (command: string, ...more: readonly string[]): Promise<string> =>
     cluster.kubectl('-n', 'postgresql', ...command.split(' '), ...more)
   const sql = (statements: string): Promise<string> =>
