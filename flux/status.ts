@@ -18,7 +18,7 @@ export function readFluxStatus(objects: readonly KubeObject[], components: reado
   const early = components.find((component) => awaitsComponent(component, components))
   const failed = [...watched, ...components.filter((component) => component !== early)]
     .map((object) => ({ object, ready: conditionOf(object, 'Ready') }))
-    .find(({ ready }) => ready?.status === 'False' && !isInProgress(ready))
+    .find(({ object, ready }) => ready?.status === 'False' && (!isInProgress(ready) || isRootWithoutPath(object)))
   if (failed?.ready !== undefined)
     return {
       state: 'failed',
@@ -41,6 +41,12 @@ function awaitsComponent(object: KubeObject, components: readonly KubeObject[]):
   if (object.kind !== 'Kustomization' || object.metadata.name !== 'apps') return false
   const message = conditionOf(object, 'Ready')?.message ?? ''
   return lacksCrdOrWebhook(message) && components.some((other) => other !== object && !isReconciled(other))
+}
+
+/** Other Kustomizations lack their path for a moment when they are removed, until the root has pruned them. */
+function isRootWithoutPath(object: KubeObject): boolean {
+  const message = conditionOf(object, 'Ready')?.message ?? ''
+  return object.metadata.name === SYNC && message.startsWith('kustomization path not found')
 }
 
 /** Describes an object that is not ready, using its controller's message. */

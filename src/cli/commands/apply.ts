@@ -218,7 +218,7 @@ async function warnOfStaleBundle({ copy }: Workspace, spec: ClusterSpec, { print
   const missing = [...desired].filter(([path, text]) => pushed?.get(path) !== text)
   if (missing.length === 0) return
   printError(
-    `! ${missing.length} of the files for the GitOps engine are not on ${copy.branch} of the remote, as of the last fetch.\n  → Run slipway render, then commit and push. Otherwise the last step times out waiting for them.\n`,
+    `! ${missing.length} of the files for the GitOps engine are not on ${copy.branch} of the remote, as of the last fetch.\n  → Run slipway render, then commit and push. Otherwise the last step fails.\n`,
   )
 }
 

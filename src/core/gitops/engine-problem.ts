@@ -21,8 +21,9 @@ const REMEDIES: readonly (readonly [RegExp, (cluster: string) => string])[] = [
       `The deploy key was rejected and may have been removed from the repository. Comment \`/slipway rotate keys ${cluster}\`, or run \`slipway keys rotate ${cluster}\`, to give the cluster a new one.`,
   ],
   [
-    /path not found|no such file/i,
-    () => 'The bundle refers to a directory or file that is not in the repository. Add it and merge.',
+    /path not found|path does not exist|no such file/i,
+    (cluster) =>
+      `A directory or file is not in the repository. Add it and merge. If it belongs to the bundle, \`slipway render ${cluster}\` writes it.`,
   ],
   [
     /namespaces? "[^"]+" not found/i,

@@ -175,6 +175,22 @@ test.each([
   expect(await sops(diagnosis({}, kubeWith(failing('apps', message))))).toMatchObject([{ about: 'SOPS', state }])
 })
 
+test('a missing bundle is a failure that names `slipway render`, but the missing path of a removed component is none', async () => {
+  const message =
+    'kustomization path not found: stat /tmp/kustomization-1/clusters/home/gitops: no such file or directory'
+  const statusOf = (name: string) =>
+    flux.readStatus([
+      object('Kustomization', 'flux-system', name, {
+        status: { conditions: [{ type: 'Ready', status: 'False', reason: 'ArtifactFailed', message }] },
+      }),
+    ])
+  expect(statusOf('local-path').state).toBe('progressing')
+  const gitops = { engine: 'flux', status: statusOf(flux.watched(spec)[0]!.name) } as const
+  expect(await engineSync({ ...diagnosis({}, kubeWith()), gitops })).toMatchObject([
+    { state: 'problem', remedy: expect.stringContaining('slipway render home') },
+  ])
+})
+
 test('the sync check names the remedy for a rejected deploy key', async () => {
   const gitops = { engine: 'flux', status: { state: 'failed', message: 'unable to authenticate' } } as const
   expect(await engineSync({ ...diagnosis({}, kubeWith()), gitops })).toMatchObject([
