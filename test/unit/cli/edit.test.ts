@@ -86,6 +86,21 @@ describe('config', () => {
     expect([status, out + err, read()]).toEqual([1, expect.stringContaining(message), SPEC])
   })
 
+  test("a field is found in any letter case, but a key of the user's own is not", async () => {
+    const text = SPEC.replace('cores: 2', 'Cores: 2').replace(
+      'flux }',
+      'flux, postBuild: { substitute: { ZONE: a } } }',
+    )
+    const { run, read } = repository(text)
+    await run('config', 'set', 'home', 'machines.cp-1.cores', '3')
+    await run('config', 'set', 'home', 'providers.pve.Bridge', 'vmbr1')
+    await run('config', 'set', 'home', 'gitops.postbuild.substitute.zone', 'b')
+    expect(read()).toBe(
+      text.replace('Cores: 2', 'Cores: 3').replace('vmbr0', 'vmbr1').replace('ZONE: a', 'ZONE: a, zone: b'),
+    )
+    expect((await run('config', 'get', 'home', 'machines.nuc.hostkey')).out).toBe(`${HOST_KEY}\n`)
+  })
+
   test('set writes new maps as blocks, and unfolds a line that grows too long', async () => {
     const { run, read } = repository(SPEC.replace('{ engine: flux }', '{ engine: flux } # small'))
     for (const [key, value] of [

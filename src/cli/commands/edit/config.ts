@@ -10,7 +10,10 @@ import type { CommandSpec } from '../../command.ts'
 import { openWorkspace, readClusters } from '../../workspace/clusters.ts'
 import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'
 import { withOwnEntry } from '../../../core/parser/edit/own-entry.ts'
+import { anyClusterDocument } from '../../../core/spec/cluster-document.ts'
+import { componentRegistry } from '../../../../templates/components/index.ts'
 
+const SCHEMA = anyClusterDocument(componentRegistry.schema)
 const KEYS =
   'A key is a dotted path below `spec`, such as `kubernetes.version` or `machines.w-1.labels.example.org/tier`. A list item is selected by its name or index. Put other keys that contain dots in brackets: `values[grafana.ini]`.'
 
@@ -27,7 +30,7 @@ export const configGet: CommandSpec<unknown> = {
     if (refused !== undefined) throw new Problem(refused)
     const whole = parseYaml(text)?.data
     const data = withOwnEntry(whole, key) ?? whole
-    const path = resolveKey(data, key)
+    const path = resolveKey(data, key, SCHEMA)
     const value = valueAt(data, ...path)
     if (value === undefined)
       throw new Problem({
@@ -63,7 +66,7 @@ function withSetting(text: string, key: string, value: string): string {
   const isInRange = withOwnEntry(parseYaml(text)?.data, key) !== undefined
   const [, , machine = ''] = keySegments(key)
   const base = isInRange ? separateMachine(text, machine) : text
-  const edited = setValueInBlocks(base, resolveKey(parseYaml(base)?.data, key), value)
+  const edited = setValueInBlocks(base, resolveKey(parseYaml(base)?.data, key, SCHEMA), value)
   // A range is not split for a value that the machine has already.
   return edited === base ? text : edited
 }

@@ -1,5 +1,8 @@
+import type * as z from 'zod'
 import { Problem } from '../../base/problem.ts'
 import { valueAt } from '../../base/records.ts'
+import { fieldsAt } from '../../spec/normalize/normalize.ts'
+import { fieldOf } from '../../spec/normalize/words.ts'
 import type { Path } from '../../spec/yaml-value.ts'
 
 /** A key in brackets, or up to the next dot outside a name range. */
@@ -10,13 +13,13 @@ const SEGMENT = /\[["']?(.+?)["']?\]|((?:\{[^}]*\}|[^.[\]])+)/g
  * is selected by its name or index, and everything after `labels.` is one key.
  * @throws Problem `cli.key` if a list has no such item.
  */
-export function resolveKey(data: unknown, key: string): Path {
+export function resolveKey(data: unknown, key: string, schema: z.ZodType): Path {
   const segments = keySegments(key)
   const path: (string | number)[] = []
   for (const [at, segment] of segments.entries()) {
     if (path.at(-1) === 'labels') return [...path, segments.slice(at).join('.')]
-    const list = valueAt(data, ...path)
-    path.push(Array.isArray(list) ? indexIn(list, segment, path) : segment)
+    const parent = valueAt(data, ...path)
+    path.push(Array.isArray(parent) ? indexIn(parent, segment, path) : keyIn(parent, segment, fieldsAt(schema, path)))
   }
   return path
 }
@@ -30,6 +33,13 @@ export function keySegments(key: string): readonly string[] {
 /** The names of a list's items, as written. */
 export function itemNames(list: readonly unknown[]): readonly string[] {
   return list.map((item) => valueAt(item, 'name')).map((name) => (typeof name === 'string' ? name : ''))
+}
+
+/** A field as the file spells it. The user's own keys, such as those of Helm values, are case-sensitive. */
+function keyIn(map: unknown, segment: string, fields: readonly string[]): string {
+  const field = fieldOf(segment, fields)
+  if (field === undefined) return segment
+  return Object.keys(map ?? {}).find((written) => fieldOf(written, fields) === field) ?? field
 }
 
 function indexIn(list: readonly unknown[], segment: string, path: Path): number {

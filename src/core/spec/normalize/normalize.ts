@@ -3,7 +3,7 @@
 import * as z from 'zod'
 import { didYouMean } from '../../base/edit-distance.ts'
 import { getOwn, isRecord } from '../../base/records.ts'
-import type { Place } from '../yaml-value.ts'
+import type { Path, Place } from '../yaml-value.ts'
 import { spellingOf } from './spelling.ts'
 import { booleanOf, choiceOf, EXTENSION_KEY, fieldOf, INTEGER } from './words.ts'
 
@@ -223,6 +223,19 @@ function objectsOf(wrapped: Schema): readonly Schema[] {
 }
 
 const shapeOf = (schema: Schema): z.core.$ZodShape => (definitionOf(schema) as z.core.$ZodObjectDef).shape
+
+/** The fixed fields of the map at a path, in any spelling. A map whose keys are the user's own has none. */
+export function fieldsAt(wrapped: Schema, path: Path): readonly string[] {
+  const definition = definitionOf(unwrap(wrapped))
+  if (definition.type === 'union') return definition.options.flatMap((option) => fieldsAt(option, path))
+  const shape = definition.type === 'object' ? definition.shape : {}
+  const [key, ...rest] = path
+  if (key === undefined) return Object.keys(shape)
+  if (definition.type === 'record') return fieldsAt(definition.valueType, rest)
+  if (definition.type === 'array') return fieldsAt(definition.element, rest)
+  const field = getOwn(shape, fieldOf(String(key), Object.keys(shape)) ?? '')
+  return field === undefined ? [] : fieldsAt(field, rest)
+}
 
 /** How many keys of the map are fields of the schema. */
 function overlap(schema: Schema, map: object): number {
