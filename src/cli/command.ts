@@ -50,6 +50,9 @@ export const GLOBAL_OPTIONS: readonly (readonly [flags: string, text: string])[]
   ['--debug', 'Print a stack trace on errors'],
 ]
 
+/** Each group declares it again, because an inherited one would keep its heading from the top-level help. */
+const HELP_COMMAND = ['help [command]', 'Show help for a command'] as const
+
 /**
  * Builds the program for one command line. Every command is listed, but only those whose name occurs in `argv` are
  * loaded, because Commander cannot run or describe any other.
@@ -70,7 +73,7 @@ export async function buildProgram(
     .configureHelp({ showGlobalOptions: true, subcommandTerm: (command) => command.name() })
     .helpOption('-h, --help', 'Show help')
     .commandsGroup(`${commands[0]?.section}:`)
-    .helpCommand('help [command]', 'Show help for a command')
+    .helpCommand(...HELP_COMMAND)
   for (const [flags, text] of GLOBAL_OPTIONS) program.addOption(new Option(flags, text))
   const groups = new Map<string, Command>()
   for (const entry of commands) {
@@ -79,7 +82,12 @@ export async function buildProgram(
     program.commandsGroup(`${entry.section}:`)
     let parent = program
     if (second !== undefined) {
-      parent = groups.get(first) ?? program.command(first).description(GROUPS[first] ?? '')
+      parent =
+        groups.get(first) ??
+        program
+          .command(first)
+          .description(GROUPS[first] ?? '')
+          .helpCommand(...HELP_COMMAND)
       groups.set(first, parent)
     }
     const command = parent.command(second ?? first).description(entry.summary)

@@ -67,6 +67,15 @@ const GUESSES: readonly (readonly [guesses: readonly string[], way: string])[] =
     ['drain', 'cordon', 'uncordon'],
     'Slipway drains and uncordons nodes as part of a change, and in `slipway node reboot CLUSTER MACHINE`. To do it by hand, use kubectl with the file from `slipway kubeconfig CLUSTER`.',
   ],
+  [['backup create', 'backup new', 'backup take'], 'To take a backup, run `slipway backup now CLUSTER`.'],
+  [
+    ['secrets show', 'secrets get', 'secrets view', 'secrets cat'],
+    'To read a Secret, run `slipway secrets decrypt FILE`.',
+  ],
+  [
+    ['config unset', 'config delete', 'config remove'],
+    'To remove a setting, delete it from `clusters/CLUSTER/cluster.yaml` in an editor.',
+  ],
   [['cancel', 'abort'], 'To stop a run, comment `/slipway cancel` on its pull request.'],
   [
     ['rotate', 'rekey'],

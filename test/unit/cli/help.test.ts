@@ -40,6 +40,9 @@ test.each([
   ['shutdown home', 'slipway maintenance start'],
   ['maintenance stop home', 'slipway maintenance end'],
   ['maintenance status', 'slipway status'],
+  ['backup create', 'slipway backup now'],
+  ['secrets get db.yaml', 'slipway secrets decrypt'],
+  ['config unset home backup', 'cluster.yaml'],
   ['dashboard', 'slipway up'],
   ['ssh w-1 uname -a', 'slipway ssh MACHINE -- '],
   ['node reboot w-1', 'slipway node reboot <cluster> <machine>'],
@@ -61,7 +64,7 @@ test('the pointer is the remedy with --json, and follows the help with --help', 
   expect(await run('destroy --help')).toMatchObject({ status: 0, err: remedy })
 })
 
-test.each(['secrets delete a.yaml', 'backup create', 'logs --nonsense', 'node', 'node list --nonsense', '--help'])(
+test.each(['secrets delete a.yaml', 'keys create', 'logs --nonsense', 'node', 'node list --nonsense', '--help'])(
   '"%s" gets no pointer',
   async (line) => {
     expect((await run(line)).err).not.toContain('→')
@@ -81,4 +84,8 @@ test('secrets rotate is secrets reencrypt', async () => {
   const help = await run('secrets reencrypt --help')
   expect(help.out).toContain('--add-age')
   expect(await run('secrets rotate --help')).toEqual(help)
+})
+
+test("a group's help lists all its commands under one heading", async () => {
+  expect((await run('backup --help')).out.match(/^\S.*:$/gm)).toEqual(['Options:', 'Global Options:', 'Commands:'])
 })
