@@ -12,6 +12,8 @@ import { remoteFindings } from './remote.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
 import { maintenanceProblem } from '../../core/model/maintenance.ts'
 import { describeDetached } from '../../core/model/detached.ts'
+import { siteDenials } from '../../core/policy/runner-denials.ts'
+import { howToAllow } from '../../core/report/denials.ts'
 
 /** The app's health endpoint responds immediately. */
 const APP_TIMEOUT_MS = 10_000
@@ -70,11 +72,25 @@ export async function runDoctor({
   show(await forgeFindings(terminal.environment, config, workspace.copy))
   if (config?.app !== undefined && options.skipApp !== true)
     show(await runCheck('app', () => appFindings(config?.app ?? '')))
-  if (config !== undefined) for (const spec of specs) await checkMachines(spec, config, show)
+  if (config !== undefined)
+    for (const spec of specs) {
+      await checkMachines(spec, config, show)
+      show(denialFindings(spec, config))
+    }
   json({ findings })
   const bad = findings.filter(({ state }) => state === 'problem').length
   print(bad === 0 ? '\n✔ No problems found.\n' : `\n✖ ${count(bad, 'problem')} found.\n`)
   return bad === 0 ? 0 : 1
+}
+
+/** Only a warning, because another runner may serve the cluster. */
+function denialFindings(spec: ClusterSpec, config: RunnerConfig): readonly Finding[] {
+  const denials = siteDenials(spec, undefined, config)
+  if (denials.length === 0) return []
+  const remedy = `In ${config.file}, ${howToAllow(denials)}.`
+  return [
+    { about: 'runner.yaml', state: 'warning', what: `this runner would deny every plan for ${spec.name}`, remedy },
+  ]
 }
 
 function hasCharts(spec: ClusterSpec): boolean {
@@ -122,7 +138,14 @@ async function checkMachines(
   const state = await runCheck('state', async () => {
     if (isInMaintenance(fileKeystore(config.state), spec.name)) {
       const { what, remedy } = maintenanceProblem(spec.name)
-      show([{ about: `cluster ${spec.name}`, state: 'warning', what, ...(remedy && { remedy }) }])
+      show([
+        {
+          about: `cluster ${spec.name}`,
+          state: 'warning',
+          what: `${what}, so the checks of its stopped machines fail`,
+          ...(remedy && { remedy }),
+        },
+      ])
     }
     await withLan(config, spec, { fence: 0 }, async (lan) => {
       if (lan.detached !== undefined)

@@ -128,10 +128,7 @@ export async function initRepository(
       )
     const allowed = Object.entries(starter.allowed).map(([field, value]) => `${field}: ${value}`)
     if (has(RUNNER_EXAMPLE, 'kept'))
-      note(
-        `${RUNNER_EXAMPLE} does not allow ${name}. Add to the lists of your runner.yaml: ${allowed.join(', ')}`,
-        'runner-file',
-      )
+      note(`The runner must allow ${name}. Add to the lists of your runner.yaml: ${allowed.join(', ')}`, 'runner-file')
   }
   if (samples.size > 0 && !seeds)
     note(`To deploy the samples, list "samples" under resources in ${spec.gitops.apps}/kustomization.yaml.`)

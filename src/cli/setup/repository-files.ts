@@ -35,7 +35,8 @@ export async function writeRepositoryFiles(
   const existing = others.find(({ cluster }) => cluster === name)
   const source = await chooseSource(context, existing)
   const ignored = source === 'proxmox' ? [] : shapeFlags(call.options)
-  for (const flag of ignored) dialog.warn(`${flag} is ignored, because it applies only to a new cluster on Proxmox.`)
+  const reason = existing === undefined ? 'it applies only to a new cluster on Proxmox' : `${existing.file} is kept`
+  for (const flag of ignored) dialog.warn(`${flag} is ignored, because ${reason}.`)
   if (source === 'cluster') return importIntoSetup(context, written, existing?.spec)
   if (source !== undefined) {
     const specs = others.flatMap(({ spec }) => spec ?? [])
@@ -49,7 +50,7 @@ export async function writeRepositoryFiles(
     await chooseMaintenanceWindow(context, spec)
   const previewSettings = await choosePreviews(context, true)
   if (runner === undefined) written.push(await writeRunnerFile({ ...context, previewSettings }, spec, connections))
-  else warnAboutRunner(dialog, runner, repository, name)
+  else warnAboutRunner(dialog, runner, repository)
   if (runner !== undefined && call.options.backups !== undefined)
     dialog.warn(`--backups is ignored, because ${runner.file} is kept. See docs/how-to/back-up-and-restore.md.`)
 
@@ -201,11 +202,9 @@ async function runInit(context: SetupContext, name: string, machines: InitOption
   return result.files.filter(({ outcome }) => outcome !== 'kept').map(({ path }) => path)
 }
 
-function warnAboutRunner(dialog: Dialog, runner: RunnerConfig, repository: string, cluster: string): void {
+function warnAboutRunner(dialog: Dialog, runner: RunnerConfig, repository: string): void {
   if (!runner.repositories.some((name) => name.toLowerCase() === repository.toLowerCase()))
     dialog.warn(`${runner.file} is kept. Add ${repository} to its \`repositories\`.`)
-  if (!runner.clusters.includes(cluster) && !runner.clusters.includes('*'))
-    dialog.warn(`${runner.file} is kept. Add ${cluster} to its \`clusters\`, and the machines to \`allow\`.`)
 }
 
 async function authorizeKey(dialog: Dialog, keys: Keystore): Promise<void> {

@@ -139,7 +139,7 @@ test('setup resumes after each missing or wrong answer, and then changes nothing
   expect(snapshot()).toEqual(before)
 
   const second = await place.setup(['edge', '--first-address', '10.4.0.21/24'])
-  expect(second.out).toContain('Add edge to its `clusters`')
+  expect(second.out).toContain('add edge to `clusters`')
   expect(place.read('clusters/edge/cluster.yaml')).toContain('id: 404')
 })
 
