@@ -200,7 +200,10 @@ function currentRun(run: ClusterRunReport, now: number, full: boolean, prefix: P
   const parts = [`### ${inlineCode(cluster)}: ${runTitle(run, now)}`, destroys]
   switch (job.state) {
     case 'waiting':
-      parts.push(sentence(job.why), next(job.why, 'Comment `/slipway apply` to apply the current spec.'))
+      parts.push(
+        `**Reason:** ${sentence(job.why)}`,
+        next(job.why, 'Comment `/slipway apply` to apply the current spec.'),
+      )
       break
     case 'queued':
       parts.push(queuedText(run, now))

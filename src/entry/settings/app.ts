@@ -134,7 +134,11 @@ export function missingAppSettings(given: Environment): readonly string[] {
   return [
     ...(isPolling(given) || given['SLIPWAY_PUBLIC_URL'] !== undefined ? [] : ['SLIPWAY_PUBLIC_URL: is not set']),
     ...(dashboard.success && UNLINKABLE.test(listenAddress(dashboard.data).host)
-      ? missingSettings(given, 'comments cannot link to the address in SLIPWAY_DASHBOARD_LISTEN', 'SLIPWAY_PUBLIC_URL')
+      ? missingSettings(
+          given,
+          'comments cannot link to the loopback or wildcard address in SLIPWAY_DASHBOARD_LISTEN',
+          'SLIPWAY_PUBLIC_URL',
+        )
       : []),
     ...needs('SLIPWAY_NOTIFY_WEBHOOK_URL', 'SLIPWAY_NOTIFY_WEBHOOK_SECRET', 'the webhook is signed with it'),
     ...needs('SLIPWAY_TLS_CERTIFICATE', 'SLIPWAY_TLS_KEY', 'the certificate needs it'),
