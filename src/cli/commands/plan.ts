@@ -16,7 +16,7 @@ import {
 import { compareWithBase } from '../workspace/base-comparison.ts'
 import type { CommandSpec } from '../command.ts'
 import { asProblem } from '../output/failure.ts'
-import { type FactsSource, factsSource, readFacts } from '../workspace/facts-source.ts'
+import { type FactsSource, factsSource, readPlanFacts } from '../workspace/facts-source.ts'
 import { sourceWarningText, missingHostKeysProblem } from '../workspace/gitops-source.ts'
 import { findRunnerConfig, runnerWarningText } from '../workspace/runner-file.ts'
 
@@ -128,12 +128,7 @@ async function planOne(
   const { cluster, spec, problems } = at
   if (spec === undefined) return { cluster, problems, denied: [] }
   try {
-    if (source.from === 'live') {
-      // A plan for stopped machines would describe the shutdown, not the change.
-      const { assertNoMaintenance, fileKeystore } = await import('../../../runner/index.ts')
-      assertNoMaintenance(fileKeystore(source.config.state), cluster)
-    }
-    const facts = await readFacts(source, spec)
+    const facts = await readPlanFacts(source, spec)
     const unknown = missingHostKeysProblem(spec, facts)
     if (unknown !== undefined) throw unknown
     const taken = source.from === 'none' ? [] : await newMachineCollisions(workspace, at, facts)

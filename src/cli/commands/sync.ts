@@ -1,4 +1,11 @@
-import { awaitSync, requestSync, type SyncResult, withExistingCluster } from '../../../runner/index.ts'
+import {
+  awaitSync,
+  fileKeystore,
+  isInMaintenance,
+  requestSync,
+  type SyncResult,
+  withExistingCluster,
+} from '../../../runner/index.ts'
 import type { EngineStatus } from '../../core/model/facts.ts'
 import { visible } from '../../core/report/escape.ts'
 import { redact } from '../../secrets/redact.ts'
@@ -7,6 +14,7 @@ import { describeFault } from '../status/faults.ts'
 import { INTERRUPTED } from '../terminal/terminal.ts'
 import { openWorkspace, readCluster } from '../workspace/clusters.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
+import { maintenanceText } from '../status/maintenance.ts'
 
 const WAIT_MS = 300_000
 
@@ -29,6 +37,8 @@ export const sync: CommandSpec<{ readonly wait: boolean }> = {
     const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     const { name: cluster } = spec
     const { interrupted } = terminal
+    if (isInMaintenance(fileKeystore(config.state), cluster))
+      printError(maintenanceText(cluster, undefined, invocation))
     if (options.wait) printError(`· waiting for ${cluster} to reconcile\n`)
     const result = await withExistingCluster(config, spec, async (lan) => {
       const requested = await requestSync(lan, interrupted)

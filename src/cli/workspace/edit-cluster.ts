@@ -12,7 +12,7 @@ import type { Call } from '../call.ts'
 import { asProblem } from '../output/failure.ts'
 import { writeFileAtomic } from './file-io.ts'
 import { openWorkspace, type ParsedCluster, readBuildable, type Workspace } from './clusters.ts'
-import { factsSource, readFacts } from './facts-source.ts'
+import { factsSource, readPlanFacts } from './facts-source.ts'
 import { findRunnerConfig } from './runner-file.ts'
 import { jobDenials, siteDenials } from '../../core/policy/runner-denials.ts'
 import type { Denial } from '../../core/model/runner-policy.ts'
@@ -104,7 +104,7 @@ async function planHeadline(
     // The runner does not inspect an address that it may not reach, and then there is no plan to check.
     if (config !== undefined) site = { denials: siteDenials(spec, undefined, config), runnerFile: config.file }
     const source = factsSource(call.options.facts, config, call.terminal)
-    const facts = await readFacts(source, spec)
+    const facts = await readPlanFacts(source, spec)
     const { plan, problems } = planWithFacts(spec, facts)
     if (plan === undefined) return { ...site, summary: `no plan: ${problems.map(({ what }) => what).join('; ')}` }
     const summary = headline(plan, beyond)

@@ -56,6 +56,18 @@ export async function readFacts(source: FactsSource, spec: ClusterSpec): Promise
   }
 }
 
+/**
+ * Reads the facts for a plan. A plan for stopped machines would describe the shutdown, not the change.
+ * @throws Problem `maintenance.active`
+ */
+export async function readPlanFacts(source: FactsSource, spec: ClusterSpec): Promise<Facts> {
+  if (source.from === 'live') {
+    const { assertNoMaintenance, fileKeystore } = await import('../../../runner/index.ts')
+    assertNoMaintenance(fileKeystore(source.config.state), spec.name)
+  }
+  return readFacts(source, spec)
+}
+
 function factsFile(file: string, cluster: string): Facts {
   const bad = (what: string, cause?: unknown): Problem =>
     new Problem(

@@ -36,11 +36,12 @@ export const nodeList: CommandSpec<unknown> = {
     const parsed = await readClusters(workspace, args)
     const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
     // Part of a paused cluster may be running, so it is still read.
-    for (const { cluster } of parsed)
-      if (isInMaintenance(fileKeystore(config.state), cluster))
-        printError(maintenanceText(cluster, undefined, invocation))
+    const paused = parsed
+      .map(({ cluster }) => cluster)
+      .filter((name) => isInMaintenance(fileKeystore(config.state), name))
+    for (const cluster of paused) printError(maintenanceText(cluster, undefined, invocation))
     const clusters = await Promise.all(parsed.map((cluster) => readClusterNodes(cluster, config)))
-    print(clusters.map((cluster) => nodesText(cluster, invocation)).join('\n'))
+    print(clusters.map((one) => nodesText(one, invocation, paused.includes(one.cluster))).join('\n'))
     json({ clusters })
     return clusters.some(({ nodes }) => nodes === undefined) ? 1 : 0
   },
@@ -59,7 +60,7 @@ async function readClusterNodes(
   }
 }
 
-function nodesText({ cluster, nodes, problems }: ClusterNodes, invocation: string): string {
+function nodesText({ cluster, nodes, problems }: ClusterNodes, invocation: string, isPaused: boolean): string {
   if (nodes === undefined) return `${cluster}:\n${terminalProblems(problems)}`
   const percent = (value: number | undefined): string => (value === undefined ? '-' : `${value}%`)
   const notReady = nodes.filter(({ ready }) => !ready).length
@@ -72,7 +73,7 @@ function nodesText({ cluster, nodes, problems }: ClusterNodes, invocation: strin
       ),
     ]),
     ...nodes
-      .filter(({ cordonedBy }) => cordonedBy === 'slipway')
+      .filter(({ cordonedBy }) => cordonedBy === 'slipway' && !isPaused)
       .map(
         ({ name }) =>
           `! Slipway cordoned ${visible(name)} for a change that is running or was interrupted\n  → If it was interrupted, run its command again, or: ${invocation} apply ${cluster}\n`,

@@ -1,4 +1,4 @@
-import { logIn } from '../../../../runner/index.ts'
+import { fileKeystore, isInMaintenance, logIn } from '../../../../runner/index.ts'
 import { Problem } from '../../../core/base/problem.ts'
 import type { Call } from '../../call.ts'
 import type { CommandSpec } from '../../command.ts'
@@ -6,6 +6,7 @@ import { reportFailure } from '../../output/failure.ts'
 import { openWorkspace } from '../../workspace/clusters.ts'
 import { findMachine } from '../../workspace/find-machine.ts'
 import { requireRunnerConfig } from '../../workspace/runner-file.ts'
+import { maintenanceText } from '../../status/maintenance.ts'
 
 /** As in ssh(1), so that a script can tell a failed login from a failed command. */
 const NO_SESSION = 255
@@ -40,7 +41,14 @@ export const ssh: CommandSpec<SshOptions> = {
   },
 }
 
-async function openSession({ options, args, globals, terminal }: Call<SshOptions>): Promise<number> {
+async function openSession({
+  options,
+  args,
+  globals,
+  terminal,
+  invocation,
+  printError,
+}: Call<SshOptions>): Promise<number> {
   if (globals.json)
     throw new Problem({
       code: 'cli.option',
@@ -52,6 +60,8 @@ async function openSession({ options, args, globals, terminal }: Call<SshOptions
   const workspace = await openWorkspace(globals, terminal)
   const { spec, machine } = await findMachine(workspace, name, options.cluster)
   const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
+  if (isInMaintenance(fileKeystore(config.state), spec.name))
+    printError(maintenanceText(spec.name, undefined, invocation))
   // Joined without quoting, as ssh does, so that pipes and variables work on the machine.
   const command = words.length === 0 ? undefined : words.join(' ')
   const withScreen = options.tty === true || (command === undefined && terminal.interactive)
