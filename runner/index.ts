@@ -9,7 +9,7 @@ export { enroll, type ManualKey, publicSigningKey } from './agent/enroll.ts'
 export { eventLine } from './agent/reporter.ts'
 export { enrollEmbedded, listsRepository, runEmbeddedRunner } from './agent/embedded.ts'
 export { lockRunner, readEnrollment, startRunner } from './agent/start.ts'
-export { storedSpec } from './agent/stored-spec.ts'
+export { storedClusterNames, storedSpec } from './agent/stored-spec.ts'
 export { assertStepsAllowed } from './agent/verification/accept-rotation.ts'
 export { recipientProblems } from './workflows/policy/backup-policy.ts'
 

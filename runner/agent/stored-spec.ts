@@ -30,6 +30,11 @@ export async function storedSpec(keys: Keystore, cluster: string): Promise<Clust
   return parseClusterSpec(copy.text, copy.file, { repository: copy.repository, applied: true }).spec
 }
 
+/** The clusters that this machine has state for, in any repository. */
+export function storedClusterNames(keys: Keystore): readonly string[] {
+  return [...new Set(repositoriesOf(keys).flatMap((repository) => storedClusters(keys, repository)))].sort()
+}
+
 async function mirroredFile(keys: Keystore, repository: string, cluster: string): Promise<AppliedFile | undefined> {
   const offer = readIdentity(keys)?.repositories.find((known) => known.repository === repository)
   const commit = appliedCommit(keys, repository, cluster)

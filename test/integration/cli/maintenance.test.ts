@@ -1,11 +1,17 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { storedSpec } from '../../../runner/agent/stored-spec.ts'
 import { systemClock } from '../../../runner/clients/system-clock.ts'
 import { readRunnerConfig } from '../../../runner/config.ts'
+import { recordAppliedFile } from '../../../runner/state/applied-file.ts'
 import { lockForChange, lockOutChanges } from '../../../runner/state/change-lock.ts'
-import { forgetMaintenance, isInMaintenance } from '../../../runner/state/maintenance.ts'
+import {
+  forgetMaintenance,
+  isInMaintenance,
+  readMaintenance,
+  recordMaintenance,
+} from '../../../runner/state/maintenance.ts'
 import { endMaintenance } from '../../../runner/workflows/maintenance/end.ts'
 import { type StartRequest, startMaintenance } from '../../../runner/workflows/maintenance/start.ts'
 import { put } from '../../../sim/kube/object.ts'
@@ -162,6 +168,43 @@ describe('kubeadm on VMs', () => {
     expect((await cluster.run('plan', '--facts', 'none')).status).toBe(2)
     expect(await cluster.run('node', 'list')).toMatchObject({ status: 0, err: expect.stringContaining('end home') })
     expect((await cluster.run('doctor', '--skip-app')).out).toContain('home is in maintenance')
+    expect((await cluster.run('sync', 'home')).err).toContain('home is in maintenance')
+    expect((await cluster.runWith({}, 'ssh', 'w-1', '--', 'true')).err).toContain('home is in maintenance')
+    onTestFinished(() => writeFileSync(join(cluster.folder, FILE), spec))
+    expect((await cluster.run('node', 'remove', 'home', 'w-2')).out).toContain('no plan: home is in maintenance')
+  })
+
+  test("a misspelt name lists the runner's clusters", async () => {
+    expect(await cluster.run('maintenance', 'start', 'hom')).toMatchObject({
+      status: 1,
+      err: expect.stringContaining('clusters: home'),
+    })
+  })
+
+  test("warns of another cluster's VMs on the Proxmox node, until they are stopped", async () => {
+    const { repository } = (await request({})).spec
+    const lab = { file: 'clusters/lab/cluster.yaml', text: spec.replace('name: home', 'name: lab'), repository }
+    recordAppliedFile(site.keys, 'local', 'lab', lab)
+    onTestFinished(() => {
+      rmSync(site.keys.path('clusters/local/lab'), { recursive: true })
+      forgetMaintenance(site.keys, 'lab')
+    })
+    const run = async () => (await cluster.run('maintenance', 'start', 'home', '--proxmox-node', 'pve2', '--json')).json
+    const warned = (what: RegExp) => [
+      { warnings: [{ code: 'maintenance.other-cluster', what: expect.stringMatching(what) }] },
+    ]
+    expect(await run()).toMatchObject(warned(/lab still has cp-3\W+(and )?w-2 on/))
+    expect((await cluster.run('node', 'list')).out).not.toContain('apply home')
+    site.keys.write('maintenance/lab.json', '{')
+    expect(await run()).toMatchObject(warned(/lab may have/))
+    recordMaintenance(site.keys, 'lab', { ...readMaintenance(site.keys, 'home')!, stopped: ['cp-3'], wereOff: ['w-2'] })
+    expect(await run()).toMatchObject([{ warnings: [] }])
+  })
+
+  test('doctor warns of a cluster that the runner would deny', async () => {
+    expect((await cluster.run('doctor', '--skip-app')).out).not.toContain('would deny')
+    site.allow({ hosts: [] })
+    expect((await cluster.run('doctor', '--skip-app')).out).toMatch(/would deny every plan for home\n.*allow\.hosts/)
   })
 
   test('the pause of a cluster that was never created ends without --force', async () => {

@@ -1,4 +1,11 @@
-import { fileKeystore, type MaintenanceRequest, storedSpec, systemClock } from '../../../../runner/index.ts'
+import {
+  fileKeystore,
+  type MaintenanceRequest,
+  storedClusterNames,
+  storedSpec,
+  systemClock,
+} from '../../../../runner/index.ts'
+import { listNames } from '../../../core/base/name-list.ts'
 import { visible } from '../../../core/report/escape.ts'
 import { builtSpec } from '../../../core/spec/built-spec.ts'
 import { durationSeconds } from '../../../core/spec/notation.ts'
@@ -24,8 +31,13 @@ export async function maintenanceRequest(
   if (seconds < TIMEOUT_SECONDS.least || seconds > TIMEOUT_SECONDS.most)
     throw invalidOption(`--timeout ${options.timeout} is not a duration from 10s to 24h`, 'Write it like 90s or 5m.')
   const config = await requireRunnerConfig(await findConfigRoot(globals, terminal), globals, terminal)
-  const stored = await storedSpec(fileKeystore(config.state), cluster)
-  if (stored === undefined) printError(`· no applied spec of ${visible(cluster)} is stored; reading the working copy\n`)
+  const keys = fileKeystore(config.state)
+  const stored = await storedSpec(keys, cluster)
+  if (stored === undefined) {
+    const known = storedClusterNames(keys)
+    printError(`· no applied spec of ${visible(cluster)} is stored; reading the working copy\n`)
+    if (known.length > 0 && !known.includes(cluster)) printError(`· this runner's clusters: ${listNames(known)}\n`)
+  }
   return {
     config,
     spec: builtSpec(stored ?? (await readCluster(await openWorkspace(globals, terminal), cluster))),

@@ -1,9 +1,10 @@
-import { startMaintenance } from '../../../../runner/index.ts'
+import { fileKeystore, startMaintenance } from '../../../../runner/index.ts'
 import { visible } from '../../../core/report/escape.ts'
 import type { CommandSpec } from '../../command.ts'
 import { invalidOption } from '../../init/invalid-option.ts'
 import { withoutSecrets } from '../../output/failure.ts'
 import { maintenanceText } from '../../status/maintenance.ts'
+import { otherClusterWarnings } from './other-clusters.ts'
 import { reportMachines, unlessInterrupted } from './report.ts'
 import { type MaintenanceOptions, maintenanceRequest } from './request.ts'
 
@@ -36,8 +37,11 @@ export const maintenanceStart: CommandSpec<
       const request = await maintenanceRequest(call, '5m')
       const cluster = request.spec.name
       const result = await startMaintenance({ ...request, proxmoxNode, hosts })
-      const warnings = result.warnings.map(withoutSecrets)
-      for (const { what, code } of warnings) call.print(`! ${visible(what)} (${code})\n`)
+      const keys = fileKeystore(request.config.state)
+      const others = proxmoxNode === undefined ? [] : await otherClusterWarnings(keys, cluster, proxmoxNode)
+      const warnings = [...result.warnings, ...others].map(withoutSecrets)
+      for (const { what, code, remedy } of warnings)
+        call.print(`! ${visible(what)} (${code})\n${remedy ? `  → ${visible(remedy)}\n` : ''}`)
       const machines = reportMachines(call, result.machines)
       call.print(maintenanceText(cluster, undefined, call.invocation))
       call.json({ cluster, machines, warnings })
