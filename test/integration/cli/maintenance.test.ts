@@ -177,7 +177,7 @@ describe('kubeadm on VMs', () => {
   test("a misspelt name lists the runner's clusters", async () => {
     expect(await cluster.run('maintenance', 'start', 'hom')).toMatchObject({
       status: 1,
-      err: expect.stringContaining('clusters: home'),
+      err: expect.stringContaining("this runner's clusters: home"),
     })
   })
 
