@@ -24,14 +24,13 @@ interface Directory {
 
 interface Stored {
   readonly name: string
-  readonly node: string | undefined
   readonly storage: Storage
 }
 
 export interface Sharing {
   /** The name of the other PersistentVolume. */
   readonly volume: string
-  /** False if both merely have a type of source that Slipway cannot compare. */
+  /** False if Slipway cannot tell. That postpones the purge, but leaves the user free to request it. */
   readonly isEvident: boolean
 }
 
@@ -60,7 +59,13 @@ export function readStorage(name: string, spec: unknown): Storage {
     text(Object.entries(isRecord(attributes) ? attributes : {}).find(([one]) => one.toLowerCase() === key)?.[1])
   const csi = type === 'csi' ? { driver: field('driver'), handle: field('volumeHandle') } : undefined
   const directory = csi === undefined ? directoryOf(type, field) : csiDirectory(attribute)
-  const names = [name, csi?.handle ?? '', attribute('imagename'), attribute('subvolumename')]
+  const names = [
+    name,
+    csi?.handle ?? '',
+    attribute('imagename'),
+    attribute('subvolumename'),
+    directory?.path.at(-1) ?? '',
+  ]
   return {
     type,
     source: canonical(source),
@@ -74,11 +79,9 @@ export function readStorage(name: string, spec: unknown): Storage {
 /** Another volume that may lose data if this one is purged. */
 export function sharedStorage(volume: Stored, volumes: readonly Stored[]): Sharing | undefined {
   const others = volumes.filter(({ name }) => name !== volume.name)
-  const evident = others.find((other) => overlaps(volume, other))
-  if (evident !== undefined) return { volume: evident.name, isEvident: true }
-  const { type, csi, directory } = volume.storage
-  const alike = (csi ?? directory) === undefined ? others.find(({ storage }) => storage.type === type) : undefined
-  return alike && { volume: alike.name, isEvident: false }
+  const evident = others.find(({ storage }) => overlaps(volume.storage, storage))
+  const other = evident ?? others.find(({ storage }) => mayOverlap(volume.storage, storage))
+  return other && { volume: other.name, isEvident: other === evident }
 }
 
 /**
@@ -87,39 +90,56 @@ export function sharedStorage(volume: Stored, volumes: readonly Stored[]): Shari
  */
 export function mountingPod({ directory, names }: Storage, pods: readonly KubeObject[]): string | undefined {
   const isInside = (path: readonly string[]): boolean =>
-    (directory !== undefined && startsWith(path, directory.path)) ||
-    path.some((segment) => names.some((name) => segment.includes(name)))
+    (directory !== undefined && startsWith(path, directory.path)) || containsName(path, names)
   const pod = pods.find((one) => mountedPaths(one).some(isInside))
   return pod && `${pod.metadata.namespace}/${pod.metadata.name}`
 }
 
-/** The paths of a pod's `hostPath` and `nfs` volumes, alone and with each `subPath`. */
+/** The directories of a pod's `hostPath`, `nfs` and inline CSI volumes, alone and with each `subPath`. */
 function mountedPaths(pod: KubeObject): readonly (readonly string[])[] {
   const mounts = ['initContainers', 'containers']
     .flatMap((list) => listAt(pod, 'spec', list))
     .flatMap((container) => listAt(container, 'volumeMounts'))
   return listAt(pod, 'spec', 'volumes').flatMap((volume) => {
-    const path = textAt(volume, 'hostPath', 'path') || textAt(volume, 'nfs', 'path')
-    if (path === '') return []
+    const path = readStorage('', volume).directory?.path
+    if (path === undefined) return []
     const own = mounts.filter((mount) => textAt(mount, 'name') === textAt(volume, 'name'))
-    return [path, ...own.map((mount) => `${path}/${textAt(mount, 'subPath')}`)].map(segments)
+    return [path, ...own.map((mount) => [...path, ...segments(textAt(mount, 'subPath'))])]
   })
 }
 
-function overlaps({ storage: own, node }: Stored, { storage: other, node: otherNode }: Stored): boolean {
+/** Node affinity is ignored, because the same path on two nodes may be one shared mount. */
+function overlaps(own: Storage, other: Storage): boolean {
   const [mine, theirs] = [own.directory, other.directory]
-  const areLocal = mine?.system === 'node' && theirs?.system === 'node'
-  if (areLocal && node !== undefined && otherNode !== undefined && node !== otherNode) return false
   // A symbolic link, a mount or another driver reaches the same data by another path, but keeps its unique name.
-  if (own.names.some((name) => other.texts.some((one) => one.includes(name)))) return true
+  if (containsName(other.texts, own.names) || containsName(mine?.path ?? [], other.names)) return true
   if (own.csi !== undefined && own.csi.driver === other.csi?.driver) {
     if (isNested(segments(own.csi.handle), segments(other.csi.handle))) return true
   }
   if (mine === undefined) return own.csi === undefined && isSameSource(own, other)
   if (mine.system === theirs?.system) return mayBeOneServer(mine, theirs) && isNested(mine.path, theirs.path)
   // A node may export its own directory, or mount an export at the same path.
-  const paths = [...other.texts.filter((one) => one.startsWith('/')).map(segments), ...(theirs ? [theirs.path] : [])]
-  return paths.some((path) => startsWith(path, mine.path))
+  return pathsOf(other).some((path) => startsWith(path, mine.path))
+}
+
+/** True if the objects neither show nor rule out that both name the same data. */
+function mayOverlap(own: Storage, other: Storage): boolean {
+  const mine = own.directory
+  if (mine === undefined) return own.csi === undefined && own.type === other.type
+  // A server may have an address in each of its networks.
+  if (mine.system === other.directory?.system) return isNested(mine.path, other.directory.path)
+  // A node may export a directory above, or mount an export elsewhere, where the directory keeps its name.
+  const name = mine.path.at(-1) ?? ''
+  return pathsOf(other).some((path) => (path.length > 0 && startsWith(mine.path, path)) || path.includes(name))
+}
+
+function pathsOf({ directory, texts }: Storage): readonly (readonly string[])[] {
+  return directory === undefined ? texts.filter((one) => one.startsWith('/')).map(segments) : [directory.path]
+}
+
+/** Some file systems and SMB shares ignore case. */
+function containsName(texts: readonly string[], names: readonly string[]): boolean {
+  return names.some((name) => texts.some((one) => one.toLowerCase().includes(name.toLowerCase())))
 }
 
 /** For a source that Slipway cannot read. The CSI driver that replaced its plugin takes its ID as the handle. */

@@ -30,6 +30,12 @@ test.each<[string, object, object]>([
   ['a path inside', host('/srv/a', 'w-1'), host('/srv/a/photos/', 'w-1')],
   ['a path above', host('/srv/a', 'w-1'), host('/srv', 'w-1')],
   ['a path on any node', host('/srv/a', 'w-1'), host('/srv/a')],
+  ['the same path on another node', host('/srv/a', 'w-1'), host('/srv/a', 'w-2')],
+  ['a local path inside, on another node', host('/srv/a', 'w-1'), { ...on('w-2'), local: { path: '/srv//a/b/' } }],
+  ['a path above, on another node', host('/srv/a', 'w-1'), host('/srv', 'w-2')],
+  ['another mount point on another node', host(`/srv/${PVC}`, 'w-1'), host(`/mnt/${PVC.toUpperCase()}`, 'w-2')],
+  ["the generated name of a renamed volume's directory", host(`/srv/${IMAGE}`), nfs('nas', `/tank/${IMAGE}/a`)],
+  ['a directory around it, through a link', host(`/srv/${IMAGE}/a`), host(`/mnt/${IMAGE}`)],
   ['a path through a link', host(`/srv/${PVC}_shop`, 'w-1'), host(`/mnt/disk/${PVC}_shop`, 'w-1')],
   ["a node's directory as an export", host('/srv/a', 'w-1'), nfs('w-1', '/srv/a')],
   ['an export by another name of its server', nfs('nas', '/tank/a'), nfs('10.0.0.9', '/tank/a/')],
@@ -52,9 +58,9 @@ test.each<[string, object, object]>([
 
 test.each<[string, object, object]>([
   ['a directory with a longer name', host('/srv/a', 'w-1'), host('/srv/ab', 'w-1')],
-  ['a copy on another node', host(`/srv/${PVC}`, 'w-1'), host(`/srv/${PVC}`, 'w-2')],
+  ['a directory beside it on another node', host('/srv/shop/data', 'w-1'), host('/srv/blog/data', 'w-2')],
   ['an export beside it', nfs('nas', '/tank/a'), nfs('nas', '/tank/b')],
-  ['an export of another server', nfs('10.0.0.9', '/tank/a'), nfs('10.0.0.8', '/tank/a')],
+  ['another directory of an export', host('/tank/a'), csi('nfs', 'h', { server: 'nas', share: '/tank', subDir: 'b' })],
   ['the root of an export', host('/srv/a', 'w-1'), nfs('nas', '/')],
   ['another handle', csi('zfs', '17'), csi('zfs', '170')],
   ['the handle of another driver', csi('zfs', '17'), csi('lvm', '17')],
@@ -64,8 +70,14 @@ test.each<[string, object, object]>([
   expect(sharing(own, other)).toBeUndefined()
 })
 
-test('two sources of a type that cannot be compared are in doubt', () => {
-  expect(sharing(iscsi(1), iscsi(2))).toEqual({ volume: 'other', isEvident: false })
+test.each<[string, object, object]>([
+  ['a source of the same type that cannot be compared', iscsi(1), iscsi(2)],
+  ['the same export at another address', nfs('10.0.0.9', '/tank/a'), nfs('10.0.0.8', '/tank/a')],
+  ["an export above a node's directory", host('/srv/a', 'w-1'), nfs('w-1', '/srv')],
+  ["a node's directory above an export", nfs('nas', '/tank/a'), host('/tank', 'w-1')],
+  ['an export that nodes mount elsewhere', host('/mnt/nas/shop', 'w-1'), nfs('nas', '/tank/shop/photos')],
+])('%s is in doubt', (_, own, other) => {
+  expect(sharing(own, other)).toEqual({ volume: 'other', isEvident: false })
 })
 
 test.each<[string, object, object, string, boolean]>([
@@ -73,6 +85,7 @@ test.each<[string, object, object, string, boolean]>([
   ['a path inside', nfs('nas', '/tank/a'), nfs('10.0.0.9', '/tank/a/photos'), '', true],
   ['an export with the directory as subPath', nfs('nas', '/tank/a'), nfs('nas', '/tank'), 'a', true],
   ['the directory through a link', host(`/srv/${PVC}_shop`), host(`/mnt/disk/${PVC}_shop`), '', true],
+  ['an inline CSI volume', nfs('nas', '/tank/a'), csi('nfs', '', { server: 'nas', share: '/tank' }), 'a', true],
   ['the root directory', host('/srv/a'), host('/'), '', false],
   ['an export with another subPath', nfs('nas', '/tank/a'), nfs('nas', '/tank'), 'ab', false],
   ['an emptyDir with such a subPath', host('/srv/a'), { emptyDir: {} }, 'srv/a', false],
