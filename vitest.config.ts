@@ -49,8 +49,8 @@ export default defineConfig({
           maxConcurrency: 4,
           testTimeout: LAB_TIMEOUT_MS,
           hookTimeout: LAB_TIMEOUT_MS,
-          // A cluster spends half of its time waiting for boots and kubelets, so two files run side by side.
-          maxWorkers: 2,
+          // One file at a time, as in test/real/start.ts.
+          maxWorkers: 1,
           sequence: { groupOrder: 1 },
         },
       },

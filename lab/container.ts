@@ -47,6 +47,8 @@ export async function openContainer(options: ContainerOptions): Promise<Guest> {
   for (const part of ['changes', 'work', 'root', ...PLAIN.map((path) => `data/${path}`)])
     mkdirSync(join(folder, part), { recursive: true })
   const groups = controlGroups(`${network.bridge}-${name}`)
+  // A killed lab leaves the cgroups of its pods.
+  await groups.empty()
   for (const [path, text] of [
     ['user-data', seed.userData],
     ['meta-data', seed.metaData],

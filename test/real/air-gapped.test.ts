@@ -24,6 +24,7 @@ import { ARTIFACT_CACHE } from './artifact-cache.ts'
 import { openFluxSite } from './flux-site.ts'
 import { codeBlocks } from './guide.ts'
 import { builtSpec } from '../../src/core/spec/built-spec.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const PAGE = 'air-gapped.md'
 const missing = missingForLab() ?? missingForArtifacts()
@@ -84,7 +85,7 @@ async function site() {
   }
 }
 
-describe.skipIf(missing !== undefined)(`the air-gap guide${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('the air-gap guide', skipWithout(missing), () => {
   let place: Awaited<ReturnType<typeof site>>
   let images = ''
   const [packages = '', manifests = '', web = '', copies = '', look = ''] = codeBlocks(PAGE, 'sh')

@@ -11,6 +11,7 @@ import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { ensureArtifacts } from '../../lab/artifacts/artifact.ts'
 import { startedCluster } from '../unit/sim/kube-fixture.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const lacking = missingForLab() ?? missingForArtifacts()
 
@@ -53,7 +54,7 @@ function callerOf(kubeconfig: string, host: string, port: number): Call {
     })
 }
 
-describe.skipIf(lacking !== undefined)(`a real kube-apiserver${lacking === undefined ? '' : ` (${lacking})`}`, () => {
+describe('a real kube-apiserver', skipWithout(lacking), () => {
   const parts = new AsyncDisposableStack()
   let real: Call
   let simulated: Call

@@ -21,10 +21,10 @@ import {
   artifactId,
   artifactStates,
 } from '../../lab/artifacts/artifact.ts'
+import { skipNowWithout, skipWithout } from './prerequisites.ts'
 
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const missing = missingForArtifacts()
-const why = missing === undefined ? '' : ` (${missing})`
 
 /** The arguments that print each binary's version, if it has any. */
 const ASKED: Readonly<Record<string, readonly (readonly [string, ...string[]])[]>> = {
@@ -65,7 +65,7 @@ const ASKED: Readonly<Record<string, readonly (readonly [string, ...string[]])[]
   kubeconform: [['kubeconform', '-v']],
 }
 
-describe.skipIf(missing !== undefined)(`the lab's artifacts${why}`, () => {
+describe("the lab's artifacts", skipWithout(missing), () => {
   beforeAll(async () => {
     console.log(`Differences from the upstream builds:\n  ${UPSTREAM_DIFFERENCES.join('\n  ')}`)
     await ensureArtifacts(KEPT, DEFAULT_ARTIFACTS, (line) => console.log(line))
@@ -73,10 +73,10 @@ describe.skipIf(missing !== undefined)(`the lab's artifacts${why}`, () => {
 
   for (const artifact of inBuildOrder(ALL_ARTIFACTS).filter(({ name }) => ASKED[name] !== undefined)) {
     const id = artifactId(artifact)
-    test(`${id} is the expected artifact`, async ({ skip }) => {
+    test(`${id} is the expected artifact`, async (context) => {
       const found = artifactStates(KEPT, [artifact]).find(({ state }) => state === 'built')
       const refusal = artifactStates(KEPT, [artifact])[0]?.why ?? 'not built here: npm run lab -- build --all'
-      skip(found === undefined, `${id}: ${refusal}`)
+      skipNowWithout(context, found === undefined ? `${id}: ${refusal}` : undefined)
       for (const [program, ...parameters] of ASKED[artifact.name] ?? []) {
         // Some binaries print their version and exit with an error.
         const { stdout, stderr } = await promisify(execFile)(join(found?.folder ?? '', program), parameters).catch(
@@ -89,7 +89,7 @@ describe.skipIf(missing !== undefined)(`the lab's artifacts${why}`, () => {
   }
 })
 
-describe.skipIf(missing !== undefined)(`the lab's registry${why}`, () => {
+describe("the lab's registry", skipWithout(missing), () => {
   const one = release('1.36.3')
   let folder: SiteContent
   let registry: Registry
@@ -150,7 +150,7 @@ test('the minimal set has everything that a node needs', () => {
   )
 })
 
-test.skipIf(missing !== undefined)(`a mirror is used only for content that Debian signed${why}`, async () => {
+test('a mirror is used only for content that Debian signed', skipWithout(missing), async () => {
   using parts = new DisposableStack()
   const kept = parts.adopt(mkdtempSync(join(tmpdir(), 'lab-index-')), (path) => rmSync(path, { recursive: true }))
   const lie = { at: '' }

@@ -14,6 +14,7 @@ import { runLogged } from './checkout.ts'
 import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
 import { FILE, REPOSITORY } from './environment.ts'
 import { codeBlocks } from './guide.ts'
+import { missingPrograms, skipWithout } from './prerequisites.ts'
 
 const OPTIONS = {
   images: [postgresql, rclone],
@@ -22,7 +23,7 @@ const OPTIONS = {
   ],
   charts: { 'cloudnative-pg': 'https://cloudnative-pg.github.io/charts' },
 } as const
-const missing = missingForComponents(OPTIONS) ?? missingForCi(seaweedfs)
+const missing = missingForComponents(OPTIONS) ?? missingForCi(seaweedfs) ?? missingPrograms('rclone')
 
 const [BACK_UP = '', NEW_SECRET = '', DOWNLOAD = '', , RESTORE = ''] = codeBlocks('back-up-and-restore.md', 'sh')
 const [DUMP_NOW = '', RECREATE = '', LIST = '', RESTORE_DUMP = ''] = codeBlocks('back-up-postgresql.md', 'sh')
@@ -32,7 +33,7 @@ const ROW = 'written before the loss'
 
 const serverOf = (dump: string): string => dump.slice(dump.indexOf('-'))
 
-describe.skipIf(missing !== undefined)(`backups in S3${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('backups in S3', skipWithout(missing), () => {
   let cluster: ComponentCluster
   let s3: S3Server
   let ntfy: NtfyServer

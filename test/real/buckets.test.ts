@@ -9,6 +9,7 @@ import { openS3Server, type S3Key, type S3Server, seaweedfs } from '../../lab/co
 import { s3Buckets } from '../../runner/clients/buckets.ts'
 import { systemClock } from '../../runner/clients/system-clock.ts'
 import { ARTIFACT_CACHE, missingForCi } from './artifact-cache.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const missing = missingForCi(seaweedfs)
 
@@ -16,7 +17,7 @@ const missing = missingForCi(seaweedfs)
 const BYTES = 40 * 2 ** 20
 const sha256Of = (content: Uint8Array): string => createHash('sha256').update(content).digest('hex')
 
-describe.skipIf(missing !== undefined)(`uploads to SeaweedFS${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('uploads to SeaweedFS', skipWithout(missing), () => {
   let s3: S3Server
   let folder: string
   let file: { path: string; bytes: number; sha256: string }

@@ -14,6 +14,7 @@ import { missingCharts, writeChartRepository } from './chart-repository.ts'
 import { type Checkout, openCheckout } from './checkout.ts'
 import { FILE, REPOSITORY, realEnvironment, type RealEnvironment, type RealOptions } from './environment.ts'
 import { archivedImages, missingSoftware } from './supplied-software.ts'
+import { missingPrograms } from './prerequisites.ts'
 
 const KUBERNETES = '1.36.3'
 const KUBECTL = join(artifactDirectory(ARTIFACT_CACHE, kubernetes(KUBERNETES)), 'kubectl')
@@ -58,7 +59,7 @@ export function missingForComponents(options: ComponentOptions): string | undefi
   const artifacts = [...images.flatMap((set) => set.artifacts), ...controllers.map(({ artifact }) => artifact)]
   const supplied = [missingCharts(Object.keys(charts)), missingSoftware(...software, ...Object.keys(archives))]
   const unsupplied = supplied.filter((line) => line !== undefined).join('; ') || undefined
-  return missingForLab() ?? missingForArtifacts() ?? missingForCi(...artifacts) ?? unsupplied
+  return missingForLab() ?? missingForArtifacts() ?? missingForCi(...artifacts) ?? unsupplied ?? missingPrograms('helm')
 }
 
 /** Adds the site's charts and its images of quay.io to the `mirrors` section in a spec's text. */

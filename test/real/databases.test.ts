@@ -24,6 +24,7 @@ import {
 } from './database-clients.ts'
 import { FILE, REPOSITORY } from './environment.ts'
 import { mergeProposal, mergeWhenChecked, propose } from './proposals.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const OPTIONS = {
   images: [metallb, traefik, postgresql, valkey],
@@ -61,7 +62,7 @@ spec:
       http: { paths: [{ path: /, pathType: Prefix, backend: { service: { name: web, port: { number: 80 } } } }] }
 `
 
-describe.skipIf(missing !== undefined)(`PostgreSQL and Valkey${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('PostgreSQL and Valkey', skipWithout(missing), () => {
   let cluster: ComponentCluster
   let added: SimPullRequest
   let clients: Record<Name, DatabaseClient>

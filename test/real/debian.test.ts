@@ -29,6 +29,7 @@ import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 import { builtSpec } from '../../src/core/spec/built-spec.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const WITHIN = { timeoutMs: 60_000 }
 const REPOSITORY = {
@@ -179,227 +180,224 @@ async function site() {
   }
 }
 
-describe.skipIf(missing !== undefined)(
-  `host preparation on real Debian${missing === undefined ? '' : ` (${missing})`}`,
-  () => {
-    let place: Awaited<ReturnType<typeof site>>
-    beforeAll(async () => {
-      console.log(
-        `Real: Debian 12 with systemd, OpenSSH, cloud-init, apt, nftables, chrony. Stand-ins:\n  ${STAND_INS.join('\n  ')}`,
-      )
-      place = await site()
-      await Promise.all([...place.machines.values()].map((machine) => machine.waitForSsh()))
-    })
-    afterAll(() => place?.[Symbol.asyncDispose]())
+describe('host preparation on real Debian', skipWithout(missing), () => {
+  let place: Awaited<ReturnType<typeof site>>
+  beforeAll(async () => {
+    console.log(
+      `Real: Debian 12 with systemd, OpenSSH, cloud-init, apt, nftables, chrony. Stand-ins:\n  ${STAND_INS.join('\n  ')}`,
+    )
+    place = await site()
+    await Promise.all([...place.machines.values()].map((machine) => machine.waitForSsh()))
+  })
+  afterAll(() => place?.[Symbol.asyncDispose]())
 
-    test('await-host waits for cloud-init, and then finds nothing to do', async () => {
-      for (const name of ['n-1', 'n-2'] as const) {
-        const { lan, step, sh } = await place.ofName(name, 1)
-        const wait: Step<'await-host'> = { kind: 'await-host', target: step.target }
-        await awaitHost.apply(wait, lan, context())
-        expect(await awaitHost.check(wait, lan, context())).toBe('done')
-        expect(await sh('cloud-init status')).toContain('done')
-      }
-    })
+  test('await-host waits for cloud-init, and then finds nothing to do', async () => {
+    for (const name of ['n-1', 'n-2'] as const) {
+      const { lan, step, sh } = await place.ofName(name, 1)
+      const wait: Step<'await-host'> = { kind: 'await-host', target: step.target }
+      await awaitHost.apply(wait, lan, context())
+      expect(await awaitHost.check(wait, lan, context())).toBe('done')
+      expect(await sh('cloud-init status')).toContain('done')
+    }
+  })
 
-    test('the check changes nothing, one apply completes the host, and a second apply changes nothing', async () => {
-      const { lan, step, spec, sh } = await place.ofName('n-1', 1)
-      const fresh = await sh(STATE)
-      expect(await prepareHost.check(step, lan, context())).toBe('needed')
-      expect(await sh(STATE)).toBe(fresh)
-      expect((await gatherFacts(spec, lan)).machines).toEqual({
-        'n-1': {
-          host: {
-            reachable: true,
-            hostKey: step.target.hostKey.from === 'spec' ? step.target.hostKey.key : '',
-            os: OS,
-            kubeadm: 'none',
-            requirements: { digest: expect.any(String), unmet: [] },
-            login: { address: step.target.address, port: step.target.port, user: step.target.user },
-          },
+  test('the check changes nothing, one apply completes the host, and a second apply changes nothing', async () => {
+    const { lan, step, spec, sh } = await place.ofName('n-1', 1)
+    const fresh = await sh(STATE)
+    expect(await prepareHost.check(step, lan, context())).toBe('needed')
+    expect(await sh(STATE)).toBe(fresh)
+    expect((await gatherFacts(spec, lan)).machines).toEqual({
+      'n-1': {
+        host: {
+          reachable: true,
+          hostKey: step.target.hostKey.from === 'spec' ? step.target.hostKey.key : '',
+          os: OS,
+          kubeadm: 'none',
+          requirements: { digest: expect.any(String), unmet: [] },
+          login: { address: step.target.address, port: step.target.port, user: step.target.user },
         },
-      })
-
-      await prepareHost.apply(step, lan, context())
-      expect(await prepareHost.check(step, lan, context())).toBe('done')
-      const prepared = await sh(STATE)
-      expect(prepared).not.toBe(fresh)
-      await prepareHost.apply(step, lan, context())
-      expect(await sh(STATE)).toBe(prepared)
-      expect((await gatherFacts(spec, lan)).machines['n-1']?.host).toMatchObject({
-        os: OS,
-        recipeDigest: step.recipeDigest,
-        kubeadm: 'none',
-      })
+      },
     })
 
-    test("the machine's own tools confirm the recipe", async () => {
-      const { sh, step } = await place.ofName('n-1', 1)
-      expect(await sh('hostname; hostnamectl --static')).toBe('n-1\nn-1')
-      expect((await sh('apt-mark showhold')).split('\n').sort()).toEqual([
-        'containerd.io',
-        'kubeadm',
-        'kubectl',
-        'kubelet',
-      ])
-      expect(await sh("dpkg-query -W -f '${Version}\\n' kubeadm containerd.io")).toBe(
-        '2.2.5-1~debian.12~bookworm\n1.36.4-1.1',
-      )
-      expect(
-        await sh(
-          'systemctl is-enabled apt-daily.timer unattended-upgrades.service swap.target kubelet containerd chrony || true',
-        ),
-      ).toBe('masked\nmasked\nmasked\nenabled\nenabled\nenabled')
-      expect(await sh('systemctl is-active containerd chrony')).toBe('active\nactive')
-      expect(await sh('command -v mount.nfs')).toBe('/usr/sbin/mount.nfs')
-      for (const [key, value] of Object.entries(step.recipe.sysctls)) expect(await sh(`sysctl -n ${key}`)).toBe(value)
-      for (const { path, content, mode } of step.recipe.files)
-        expect(await sh(`stat -c %a ${path}; cat ${path}`)).toBe(`${mode.replace(/^0/, '')}\n${content.trim()}`)
-      expect(await sh('apt-get check')).toContain('Reading package lists')
-      expect(place.server.requested).toContain('/pkgs.k8s.io/core:/stable:/v1.36/deb/Release.key')
+    await prepareHost.apply(step, lan, context())
+    expect(await prepareHost.check(step, lan, context())).toBe('done')
+    const prepared = await sh(STATE)
+    expect(prepared).not.toBe(fresh)
+    await prepareHost.apply(step, lan, context())
+    expect(await sh(STATE)).toBe(prepared)
+    expect((await gatherFacts(spec, lan)).machines['n-1']?.host).toMatchObject({
+      os: OS,
+      recipeDigest: step.recipeDigest,
+      kubeadm: 'none',
     })
+  })
 
-    test('the firewall allows the listed traffic, drops the rest and keeps unmanaged rules', async () => {
-      const { sh, machine } = await place.ofName('n-1', 1)
-      // Avoids the name lookup that Python's HTTP server does before it listens.
-      const listening = (unit: string, port: number): string =>
-        `systemd-run -q --unit=${unit} python3 -c 'import socket, time; listening = socket.create_server(("", ${port})); time.sleep(600)'`
-      await sh(`nft add table ip other; ${listening('lab-open', 30080)}; ${listening('lab-shut', 8080)}`)
-      await expect.poll(() => reaches(machine.address, 30080), { timeout: 20_000 }).toBe(true)
-      const inside = 'until (: < /dev/tcp/127.0.0.1/8080) 2>/dev/null; do sleep 0.2; done; echo here'
-      expect(await sh(`timeout 20 bash -c '${inside}'`)).toBe('here')
-      expect(await reaches(machine.address, 8080)).toBe(false)
-      expect(await sh('systemctl restart slipway-firewall; nft list tables')).toBe('table ip other\ntable inet slipway')
-      await sh('systemctl stop lab-open lab-shut')
-    })
+  test("the machine's own tools confirm the recipe", async () => {
+    const { sh, step } = await place.ofName('n-1', 1)
+    expect(await sh('hostname; hostnamectl --static')).toBe('n-1\nn-1')
+    expect((await sh('apt-mark showhold')).split('\n').sort()).toEqual([
+      'containerd.io',
+      'kubeadm',
+      'kubectl',
+      'kubelet',
+    ])
+    expect(await sh("dpkg-query -W -f '${Version}\\n' kubeadm containerd.io")).toBe(
+      '2.2.5-1~debian.12~bookworm\n1.36.4-1.1',
+    )
+    expect(
+      await sh(
+        'systemctl is-enabled apt-daily.timer unattended-upgrades.service swap.target kubelet containerd chrony || true',
+      ),
+    ).toBe('masked\nmasked\nmasked\nenabled\nenabled\nenabled')
+    expect(await sh('systemctl is-active containerd chrony')).toBe('active\nactive')
+    expect(await sh('command -v mount.nfs')).toBe('/usr/sbin/mount.nfs')
+    for (const [key, value] of Object.entries(step.recipe.sysctls)) expect(await sh(`sysctl -n ${key}`)).toBe(value)
+    for (const { path, content, mode } of step.recipe.files)
+      expect(await sh(`stat -c %a ${path}; cat ${path}`)).toBe(`${mode.replace(/^0/, '')}\n${content.trim()}`)
+    expect(await sh('apt-get check')).toContain('Reading package lists')
+    expect(place.server.requested).toContain('/pkgs.k8s.io/core:/stable:/v1.36/deb/Release.key')
+  })
 
-    test('SSH ranges must include the runner, and then still admit it', async () => {
-      const { lan, step, sh } = await place.ofName('n-1', 1)
-      const apply = async (cidr: string): Promise<void> => {
-        const spec = { ...lan.spec, access: { sshFrom: [cidr], admins: [] } }
-        const { firewall } = blueprint(spec).recipes['n-1']!
-        await prepareHost.apply(preparation(spec, { ...step.recipe, firewall }), { ...lan, spec }, context())
-      }
-      await expect(apply('192.0.2.0/24')).rejects.toMatchObject({ code: 'host.ssh-lockout' })
-      const [runner] = (await lan.remote.sshConnection(step.target, { timeoutMs: 30_000 })).split(' ')
-      await apply(`${runner}/32`)
-      expect(await sh('nft list table inet slipway')).toContain(`ip saddr ${runner} tcp dport 22 accept`)
-      expect(await reaches(step.target.address, 22)).toBe(true)
-      await prepareHost.apply(step, lan, context())
-    })
+  test('the firewall allows the listed traffic, drops the rest and keeps unmanaged rules', async () => {
+    const { sh, machine } = await place.ofName('n-1', 1)
+    // Avoids the name lookup that Python's HTTP server does before it listens.
+    const listening = (unit: string, port: number): string =>
+      `systemd-run -q --unit=${unit} python3 -c 'import socket, time; listening = socket.create_server(("", ${port})); time.sleep(600)'`
+    await sh(`nft add table ip other; ${listening('lab-open', 30080)}; ${listening('lab-shut', 8080)}`)
+    await expect.poll(() => reaches(machine.address, 30080), { timeout: 20_000 }).toBe(true)
+    const inside = 'until (: < /dev/tcp/127.0.0.1/8080) 2>/dev/null; do sleep 0.2; done; echo here'
+    expect(await sh(`timeout 20 bash -c '${inside}'`)).toBe('here')
+    expect(await reaches(machine.address, 8080)).toBe(false)
+    expect(await sh('systemctl restart slipway-firewall; nft list tables')).toBe('table ip other\ntable inet slipway')
+    await sh('systemctl stop lab-open lab-shut')
+  })
 
-    test('drift is detected and corrected in one pass', async () => {
-      const { lan, step, sh } = await place.ofName('n-1', 1)
-      const prepared = await sh(SETTLED)
-      const drifts = [
-        'hostnamectl set-hostname other',
-        'systemctl unmask apt-daily.timer',
-        'sysctl -qw net.ipv4.ip_forward=0',
-        'echo "net.ipv4.ip_forward = 0" > /etc/sysctl.d/90-slipway.conf',
-        'rm /etc/modules-load.d/slipway.conf',
-        'chmod 600 /etc/containerd/config.toml',
-        'echo "# by hand" >> /etc/containerd/config.toml',
-        'apt-mark unhold kubelet',
-        'apt-get -q -y purge socat',
-        'rm /etc/apt/sources.list.d/slipway-docker.list',
-        'rm /etc/apt/keyrings/slipway-kubernetes.asc',
-        'nft delete table inet slipway',
-        'systemctl stop chrony',
-        'systemctl disable containerd',
-        'echo "/dev/none none swap sw 0 0" >> /etc/fstab',
-      ]
-      expect(await prepareHost.check(step, lan, context())).toBe('done')
-      for (const drift of drifts) {
-        await sh(`${drift} >/dev/null 2>&1`)
-        expect([drift, await prepareHost.check(step, lan, context())]).toEqual([drift, 'needed'])
-      }
-      await prepareHost.apply(step, lan, context())
-      expect(await prepareHost.check(step, lan, context())).toBe('done')
-      expect(await sh(SETTLED)).toBe(prepared)
-    })
+  test('SSH ranges must include the runner, and then still admit it', async () => {
+    const { lan, step, sh } = await place.ofName('n-1', 1)
+    const apply = async (cidr: string): Promise<void> => {
+      const spec = { ...lan.spec, access: { sshFrom: [cidr], admins: [] } }
+      const { firewall } = blueprint(spec).recipes['n-1']!
+      await prepareHost.apply(preparation(spec, { ...step.recipe, firewall }), { ...lan, spec }, context())
+    }
+    await expect(apply('192.0.2.0/24')).rejects.toMatchObject({ code: 'host.ssh-lockout' })
+    const [runner] = (await lan.remote.sshConnection(step.target, { timeoutMs: 30_000 })).split(' ')
+    await apply(`${runner}/32`)
+    expect(await sh('nft list table inet slipway')).toContain(`ip saddr ${runner} tcp dport 22 accept`)
+    expect(await reaches(step.target.address, 22)).toBe(true)
+    await prepareHost.apply(step, lan, context())
+  })
 
-    test('a newer containerd replaces a held one whose configuration was changed', async () => {
-      const { lan, step, sh } = await place.ofName('n-1', 1)
-      const packages = step.recipe.packages.map((one) =>
-        one.name === 'containerd.io' ? { ...one, version: '2.2.6-*' } : one,
-      )
-      const newer = { ...step, recipe: { ...step.recipe, packages }, recipeDigest: 'f'.repeat(64) }
-      await prepareHost.apply(newer, lan, context())
-      expect(await prepareHost.check(newer, lan, context())).toBe('done')
-      expect(
-        await sh(
-          'containerd --version; apt-mark showhold | grep containerd; grep -c SystemdCgroup /etc/containerd/config.toml',
-        ),
-      ).toBe('containerd v2.2.6 (stand-in)\ncontainerd.io\n1')
-      const none = packages.map((one) => (one.name === 'kubelet' ? { ...one, version: '1.36.99-*' } : one))
-      await expect(
-        prepareHost.apply({ ...newer, recipe: { ...step.recipe, packages: none } }, lan, context()),
-      ).rejects.toMatchObject({ code: 'host.no-version' })
-    })
+  test('drift is detected and corrected in one pass', async () => {
+    const { lan, step, sh } = await place.ofName('n-1', 1)
+    const prepared = await sh(SETTLED)
+    const drifts = [
+      'hostnamectl set-hostname other',
+      'systemctl unmask apt-daily.timer',
+      'sysctl -qw net.ipv4.ip_forward=0',
+      'echo "net.ipv4.ip_forward = 0" > /etc/sysctl.d/90-slipway.conf',
+      'rm /etc/modules-load.d/slipway.conf',
+      'chmod 600 /etc/containerd/config.toml',
+      'echo "# by hand" >> /etc/containerd/config.toml',
+      'apt-mark unhold kubelet',
+      'apt-get -q -y purge socat',
+      'rm /etc/apt/sources.list.d/slipway-docker.list',
+      'rm /etc/apt/keyrings/slipway-kubernetes.asc',
+      'nft delete table inet slipway',
+      'systemctl stop chrony',
+      'systemctl disable containerd',
+      'echo "/dev/none none swap sw 0 0" >> /etc/fstab',
+    ]
+    expect(await prepareHost.check(step, lan, context())).toBe('done')
+    for (const drift of drifts) {
+      await sh(`${drift} >/dev/null 2>&1`)
+      expect([drift, await prepareHost.check(step, lan, context())]).toEqual([drift, 'needed'])
+    }
+    await prepareHost.apply(step, lan, context())
+    expect(await prepareHost.check(step, lan, context())).toBe('done')
+    expect(await sh(SETTLED)).toBe(prepared)
+  })
 
-    test('rejects a package that would remove the container runtime, and a virtual package', async () => {
-      const { lan, step, sh } = await place.ofName('n-1', 1)
-      const apply = (name: string): Promise<unknown> => {
-        const packages = [...step.recipe.packages.filter((one) => !one.hold), { name, hold: false }]
-        return prepareHost.apply({ ...step, recipe: { ...step.recipe, packages } }, lan, context())
-      }
-      const runtime = "dpkg-query -W -f '${db:Status-Abbrev}' containerd.io"
-      const before = await sh(runtime)
-      for (const name of ['docker.io', 'containerd']) await expect(apply(name)).rejects.toThrow(new RegExp(name))
-      expect(await sh(runtime)).toBe(before)
-      await expect(apply('nfs-client')).rejects.toThrow(/nfs-client is a virtual package/)
-    })
+  test('a newer containerd replaces a held one whose configuration was changed', async () => {
+    const { lan, step, sh } = await place.ofName('n-1', 1)
+    const packages = step.recipe.packages.map((one) =>
+      one.name === 'containerd.io' ? { ...one, version: '2.2.6-*' } : one,
+    )
+    const newer = { ...step, recipe: { ...step.recipe, packages }, recipeDigest: 'f'.repeat(64) }
+    await prepareHost.apply(newer, lan, context())
+    expect(await prepareHost.check(newer, lan, context())).toBe('done')
+    expect(
+      await sh(
+        'containerd --version; apt-mark showhold | grep containerd; grep -c SystemdCgroup /etc/containerd/config.toml',
+      ),
+    ).toBe('containerd v2.2.6 (stand-in)\ncontainerd.io\n1')
+    const none = packages.map((one) => (one.name === 'kubelet' ? { ...one, version: '1.36.99-*' } : one))
+    await expect(
+      prepareHost.apply({ ...newer, recipe: { ...step.recipe, packages: none } }, lan, context()),
+    ).rejects.toMatchObject({ code: 'host.no-version' })
+  })
 
-    test("rejects a stale run, another cluster's host and a manual kubeadm node before changing anything", async () => {
-      const { step, sh } = await place.ofName('n-1', 1)
-      const { lan: newer } = await place.ofName('n-1', 5)
-      const { lan: older } = await place.ofName('n-1', 4)
-      await sh('systemctl unmask apt-daily.timer')
-      const before = await sh(SETTLED)
-      await sh('echo 5 > /var/lib/slipway/fence')
-      await expect(prepareHost.apply(step, older, context())).rejects.toMatchObject({ code: 'host.fenced' })
-      await sh('echo slipway:cluster=other > /var/lib/slipway/cluster')
-      await expect(prepareHost.apply(step, newer, context())).rejects.toMatchObject({ code: 'host.another-cluster' })
-      await sh('rm /var/lib/slipway/cluster; mkdir -p /etc/kubernetes; echo x > /etc/kubernetes/kubelet.conf')
-      await expect(prepareHost.apply(step, newer, context())).rejects.toMatchObject({ code: 'host.another-cluster' })
-      await expect(prepareHost.check(step, newer, context())).rejects.toMatchObject({ code: 'host.another-cluster' })
-      await sh('rm -r /etc/kubernetes; echo 1 > /var/lib/slipway/fence')
-      expect(await sh(SETTLED)).toBe(before)
-    })
+  test('rejects a package that would remove the container runtime, and a virtual package', async () => {
+    const { lan, step, sh } = await place.ofName('n-1', 1)
+    const apply = (name: string): Promise<unknown> => {
+      const packages = [...step.recipe.packages.filter((one) => !one.hold), { name, hold: false }]
+      return prepareHost.apply({ ...step, recipe: { ...step.recipe, packages } }, lan, context())
+    }
+    const runtime = "dpkg-query -W -f '${db:Status-Abbrev}' containerd.io"
+    const before = await sh(runtime)
+    for (const name of ['docker.io', 'containerd']) await expect(apply(name)).rejects.toThrow(new RegExp(name))
+    expect(await sh(runtime)).toBe(before)
+    await expect(apply('nfs-client')).rejects.toThrow(/nfs-client is a virtual package/)
+  })
 
-    test('detects and installs security updates, and reboots if they require it', async () => {
-      const { lan, spec, step, sh } = await place.ofName('n-1', 1)
-      const { target, mark } = step
-      const source = (path: string): string => `deb [trusted=yes] ${place.server.url}/site/${path}`
-      await sh(`
+  test("rejects a stale run, another cluster's host and a manual kubeadm node before changing anything", async () => {
+    const { step, sh } = await place.ofName('n-1', 1)
+    const { lan: newer } = await place.ofName('n-1', 5)
+    const { lan: older } = await place.ofName('n-1', 4)
+    await sh('systemctl unmask apt-daily.timer')
+    const before = await sh(SETTLED)
+    await sh('echo 5 > /var/lib/slipway/fence')
+    await expect(prepareHost.apply(step, older, context())).rejects.toMatchObject({ code: 'host.fenced' })
+    await sh('echo slipway:cluster=other > /var/lib/slipway/cluster')
+    await expect(prepareHost.apply(step, newer, context())).rejects.toMatchObject({ code: 'host.another-cluster' })
+    await sh('rm /var/lib/slipway/cluster; mkdir -p /etc/kubernetes; echo x > /etc/kubernetes/kubelet.conf')
+    await expect(prepareHost.apply(step, newer, context())).rejects.toMatchObject({ code: 'host.another-cluster' })
+    await expect(prepareHost.check(step, newer, context())).rejects.toMatchObject({ code: 'host.another-cluster' })
+    await sh('rm -r /etc/kubernetes; echo 1 > /var/lib/slipway/fence')
+    expect(await sh(SETTLED)).toBe(before)
+  })
+
+  test('detects and installs security updates, and reboots if they require it', async () => {
+    const { lan, spec, step, sh } = await place.ofName('n-1', 1)
+    const { target, mark } = step
+    const source = (path: string): string => `deb [trusted=yes] ${place.server.url}/site/${path}`
+    await sh(`
 printf '%s\\n' '${mark}' > /var/lib/slipway/cluster
 mkdir -p /etc/kubernetes && touch /etc/kubernetes/kubelet.conf
 printf '%s\\n' '${source('debian-security')} bookworm-security main' '${source('other')} /' > /etc/apt/sources.list.d/lab.list
 apt-get -q -y update && apt-get -q -y install lab-fix=1.0 lab-other=1.0 && apt-mark auto lab-fix
 touch /run/lab-was-here`)
-      const waiting = async (osPackages: 'security' | 'all') => {
-        const wanted = { ...spec, upgrades: { ...spec.upgrades, osPackages } }
-        return (await gatherFacts(wanted, lan)).machines['n-1']?.host?.updates
-      }
-      expect((await waiting('all'))?.packages).toEqual(expect.arrayContaining(['lab-fix', 'lab-other']))
-      expect(await waiting('security')).toEqual({ which: 'security', packages: ['lab-fix'] })
+    const waiting = async (osPackages: 'security' | 'all') => {
+      const wanted = { ...spec, upgrades: { ...spec.upgrades, osPackages } }
+      return (await gatherFacts(wanted, lan)).machines['n-1']?.host?.updates
+    }
+    expect((await waiting('all'))?.packages).toEqual(expect.arrayContaining(['lab-fix', 'lab-other']))
+    expect(await waiting('security')).toEqual({ which: 'security', packages: ['lab-fix'] })
 
-      const update: Step<'update-packages'> = { kind: 'update-packages', target, mark, which: 'security' }
-      expect(await updatePackages.check(update, lan, context())).toBe('needed')
-      await updatePackages.apply(update, lan, context())
-      expect(await updatePackages.check(update, lan, context())).toBe('done')
-      expect(
-        await sh("dpkg-query -W -f '${Version} ' lab-fix lab-other; apt-mark showauto lab-fix; ls /run/lab-was-here"),
-      ).toBe('2.0 1.0 lab-fix\n/run/lab-was-here')
+    const update: Step<'update-packages'> = { kind: 'update-packages', target, mark, which: 'security' }
+    expect(await updatePackages.check(update, lan, context())).toBe('needed')
+    await updatePackages.apply(update, lan, context())
+    expect(await updatePackages.check(update, lan, context())).toBe('done')
+    expect(
+      await sh("dpkg-query -W -f '${Version} ' lab-fix lab-other; apt-mark showauto lab-fix; ls /run/lab-was-here"),
+    ).toBe('2.0 1.0 lab-fix\n/run/lab-was-here')
 
-      await sh('touch /run/reboot-required')
-      expect(await waiting('security')).toEqual({ which: 'security', packages: [], restart: true })
-      await updatePackages.apply(update, lan, context())
-      expect(await sh('ls /run/lab-was-here 2>/dev/null || echo restarted')).toBe('restarted')
-      expect(await waiting('security')).toEqual({ which: 'security', packages: [] })
-    })
-  },
-)
+    await sh('touch /run/reboot-required')
+    expect(await waiting('security')).toEqual({ which: 'security', packages: [], restart: true })
+    await updatePackages.apply(update, lan, context())
+    expect(await sh('ls /run/lab-was-here 2>/dev/null || echo restarted')).toBe('restarted')
+    expect(await waiting('security')).toEqual({ which: 'security', packages: [] })
+  })
+})
 
 const OS = { id: 'debian', version: '12', arch: process.arch === 'arm64' ? 'arm64' : 'amd64' }
 /** Everything that a pass could change: files, packages, holds, units and their start times, settings and rules. */

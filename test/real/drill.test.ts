@@ -12,6 +12,7 @@ import { ARTIFACT_CACHE, missingForCi } from './artifact-cache.ts'
 import { runLogged } from './checkout.ts'
 import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
 import { REPOSITORY } from './environment.ts'
+import { missingPrograms, skipWithout } from './prerequisites.ts'
 
 const OPTIONS = {
   images: [postgresql, rclone],
@@ -20,13 +21,13 @@ const OPTIONS = {
   ],
   charts: { 'cloudnative-pg': 'https://cloudnative-pg.github.io/charts' },
 } as const
-const missing = missingForComponents(OPTIONS) ?? missingForCi(seaweedfs)
+const missing = missingForComponents(OPTIONS) ?? missingForCi(seaweedfs) ?? missingPrograms('rclone')
 
 const DUMPS = 's3:dumps/home.dumps/postgresql'
 /** rclone's header and two whole blocks. It decrypts such a file, so only the restore finds that the rest is missing. */
 const TRUNCATED_BYTES = 32 + 2 * (65_536 + 16)
 
-describe.skipIf(missing !== undefined)(`the restore drill${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('the restore drill', skipWithout(missing), () => {
   let cluster: ComponentCluster
   let s3: S3Server
   let ntfy: NtfyServer

@@ -6,6 +6,7 @@ import type { SimPullRequest } from '../../sim/forge.ts'
 import { applyAgain } from './apply-again.ts'
 import { type BareHosts, openBareHosts } from './bare-hosts.ts'
 import { FILE, REPOSITORY, type RealEnvironment, realEnvironment } from './environment.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
 /** With characters that URLs, TOML, apt's configuration and systemd each treat specially. */
@@ -25,7 +26,7 @@ max_filedescriptors 1024
 shutdown_lifetime 0 seconds
 `
 
-describe.skipIf(missing !== undefined)(`a site behind a proxy${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('a site behind a proxy', skipWithout(missing), () => {
   let site: RealEnvironment
   let hosts: BareHosts
   let spec: string

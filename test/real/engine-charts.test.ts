@@ -5,6 +5,7 @@ import { textAt, valueAt } from '../../src/core/base/records.ts'
 import { manifest, yamlDocument } from '../../src/core/gitops/manifest.ts'
 import { engineArtifacts } from './engine-artifacts.ts'
 import { CLUSTER, engineEnvironment, missingForEngines, type EngineEnvironment } from './engine-environment.ts'
+import { skipNowWithout, skipWithout } from './prerequisites.ts'
 
 const lacking = missingForEngines()
 const WAIT = { timeout: 60_000, interval: 500 }
@@ -95,90 +96,87 @@ const ENGINES = [
   },
 ] as const
 
-describe.skipIf(lacking !== undefined).each(ENGINES)(
-  `charts with the real $engine${lacking === undefined ? '' : ` (${lacking})`}`,
-  ({ engine, keep, units, alsoRetains }) => {
-    let site: EngineEnvironment
-    let missing: string | undefined
-    let folder: string
-    beforeAll(async () => {
-      folder = mkdtempSync('/var/tmp/slipway-engine-programs-')
-      const artifacts = await engineArtifacts(engine, folder)
-      if ('missing' in artifacts) {
-        missing = artifacts.missing
-        return
-      }
-      site = await engineEnvironment({
-        ...artifacts,
-        gitops: `{ engine: ${engine}, interval: 10s, secrets: { sops: true, separate: true } }`,
-        contents: contents({ values: WITH_NULLS.values, prune: true }, { values: WITHOUT_NULLS.values }),
-      })
-      // There is no provisioner, and an engine counts an unbound claim as not ready.
-      for (const name of ['a', 'b', 'c', 'd', 'e'])
-        await site.api.call('POST', '/api/v1/persistentvolumes', {
-          metadata: { name },
-          spec: { ...VOLUME, capacity: { storage: '1Gi' }, hostPath: { path: `${folder}/${name}` } },
-        })
-    })
-    afterAll(async () => {
-      await site?.[Symbol.asyncDispose]()
-      rmSync(folder, { recursive: true, force: true })
-    })
-    beforeEach(({ skip, onTestFailed }) => {
-      if (missing !== undefined) skip(missing)
-      onTestFailed(async () => console.log(`${JSON.stringify(await site.get(units))}\n${site.node.logs('')}`))
-    })
-
-    const valuesOf = async (release: string): Promise<unknown> =>
-      JSON.parse(textAt(await site.get(core(release, 'configmaps/values')), 'data', 'json') || 'null')
-    const rendered = async () => ({ kept: await valuesOf('kept'), pruned: await valuesOf('pruned') })
-
-    /** The UIDs by path of the objects that exist and are not being deleted. */
-    async function existing(paths: readonly string[]): Promise<Record<string, unknown>> {
-      const found = await Promise.all(paths.map(async (path) => [path, (await site.get(path))?.['metadata']] as const))
-      return Object.fromEntries(
-        found
-          .filter(([, metadata]) => metadata !== undefined && valueAt(metadata, 'deletionTimestamp') === undefined)
-          .map(([path, metadata]) => [path, valueAt(metadata, 'uid')]),
-      )
+describe.each(ENGINES)('charts with the real $engine', skipWithout(lacking), ({ engine, keep, units, alsoRetains }) => {
+  let site: EngineEnvironment
+  let missing: string | undefined
+  let folder: string
+  beforeAll(async () => {
+    folder = mkdtempSync('/var/tmp/slipway-engine-programs-')
+    const artifacts = await engineArtifacts(engine, folder)
+    if ('missing' in artifacts) {
+      missing = artifacts.missing
+      return
     }
-    async function unitNames(): Promise<readonly string[]> {
-      const items = (await site.get(units))?.['items'] as readonly { metadata: { name: string } }[]
-      return items.map(({ metadata }) => metadata.name)
-    }
-
-    test('installs a chart with its values, without the defaults that are set to null', async () => {
-      console.log((await site.bringEngine()).join(', '))
-      await expect.poll(rendered, WAIT).toEqual({ kept: WITH_NULLS.rendered, pruned: WITHOUT_NULLS.rendered })
+    site = await engineEnvironment({
+      ...artifacts,
+      gitops: `{ engine: ${engine}, interval: 10s, secrets: { sops: true, separate: true } }`,
+      contents: contents({ values: WITH_NULLS.values, prune: true }, { values: WITHOUT_NULLS.values }),
     })
-
-    test('upgrades a release when a null is added or removed', async () => {
-      // `prune` changes in both directions too, for the next test.
-      await site.merge(contents({ values: WITHOUT_NULLS.values }, { values: WITH_NULLS.values, prune: true }), {
-        ...directory(APPS, [claim('annotated', keep), claim('plain')]),
-        ...directory(SECRETS, [secret('valkey', 'valkey'), secret('default', 'old')]),
+    // There is no provisioner, and an engine counts an unbound claim as not ready.
+    for (const name of ['a', 'b', 'c', 'd', 'e'])
+      await site.api.call('POST', '/api/v1/persistentvolumes', {
+        metadata: { name },
+        spec: { ...VOLUME, capacity: { storage: '1Gi' }, hostPath: { path: `${folder}/${name}` } },
       })
-      await expect.poll(rendered, WAIT).toEqual({ kept: WITHOUT_NULLS.rendered, pruned: WITH_NULLS.rendered })
-    })
+  })
+  afterAll(async () => {
+    await site?.[Symbol.asyncDispose]()
+    rmSync(folder, { recursive: true, force: true })
+  })
+  beforeEach((context) => {
+    skipNowWithout(context, missing)
+    context.onTestFailed(async () => console.log(`${JSON.stringify(await site.get(units))}\n${site.node.logs('')}`))
+  })
 
-    test('retains volumes, namespaces and CRDs when charts, components and apps are removed', async () => {
-      const all = [...RETAINED, ...DELETED, OLD_SECRET, UNINSTALLED_CRD]
-      await expect.poll(async () => Object.keys(await existing(all)), WAIT).toEqual(all)
-      const retained = [...RETAINED, ...alsoRetains]
-      const deleted = all.filter((path) => !retained.includes(path))
-      const before = await existing(retained)
+  const valuesOf = async (release: string): Promise<unknown> =>
+    JSON.parse(textAt(await site.get(core(release, 'configmaps/values')), 'data', 'json') || 'null')
+  const rendered = async () => ({ kept: await valuesOf('kept'), pruned: await valuesOf('pruned') })
 
-      await site.merge(() => '', {
-        ...directory(APPS, [secret('default', 'new-app')]),
-        ...directory(SECRETS, [secret('default', 'new')]),
-      })
-      const added = [core('default', 'secrets/new-app'), core('default', 'secrets/new')]
-      await expect.poll(async () => Object.keys(await existing(added)), WAIT).toEqual(added)
-      await expect.poll(() => existing(deleted), WAIT).toEqual({})
-      const removedUnits = async () => (await unitNames()).filter((name) => /kept|pruned|valkey|namespaces/.test(name))
-      await expect.poll(removedUnits, WAIT).toEqual([])
-      await setTimeout(UNINSTALL_MS)
-      expect(await existing(retained)).toEqual(before)
+  /** The UIDs by path of the objects that exist and are not being deleted. */
+  async function existing(paths: readonly string[]): Promise<Record<string, unknown>> {
+    const found = await Promise.all(paths.map(async (path) => [path, (await site.get(path))?.['metadata']] as const))
+    return Object.fromEntries(
+      found
+        .filter(([, metadata]) => metadata !== undefined && valueAt(metadata, 'deletionTimestamp') === undefined)
+        .map(([path, metadata]) => [path, valueAt(metadata, 'uid')]),
+    )
+  }
+  async function unitNames(): Promise<readonly string[]> {
+    const items = (await site.get(units))?.['items'] as readonly { metadata: { name: string } }[]
+    return items.map(({ metadata }) => metadata.name)
+  }
+
+  test('installs a chart with its values, without the defaults that are set to null', async () => {
+    console.log((await site.bringEngine()).join(', '))
+    await expect.poll(rendered, WAIT).toEqual({ kept: WITH_NULLS.rendered, pruned: WITHOUT_NULLS.rendered })
+  })
+
+  test('upgrades a release when a null is added or removed', async () => {
+    // `prune` changes in both directions too, for the next test.
+    await site.merge(contents({ values: WITHOUT_NULLS.values }, { values: WITH_NULLS.values, prune: true }), {
+      ...directory(APPS, [claim('annotated', keep), claim('plain')]),
+      ...directory(SECRETS, [secret('valkey', 'valkey'), secret('default', 'old')]),
     })
-  },
-)
+    await expect.poll(rendered, WAIT).toEqual({ kept: WITHOUT_NULLS.rendered, pruned: WITH_NULLS.rendered })
+  })
+
+  test('retains volumes, namespaces and CRDs when charts, components and apps are removed', async () => {
+    const all = [...RETAINED, ...DELETED, OLD_SECRET, UNINSTALLED_CRD]
+    await expect.poll(async () => Object.keys(await existing(all)), WAIT).toEqual(all)
+    const retained = [...RETAINED, ...alsoRetains]
+    const deleted = all.filter((path) => !retained.includes(path))
+    const before = await existing(retained)
+
+    await site.merge(() => '', {
+      ...directory(APPS, [secret('default', 'new-app')]),
+      ...directory(SECRETS, [secret('default', 'new')]),
+    })
+    const added = [core('default', 'secrets/new-app'), core('default', 'secrets/new')]
+    await expect.poll(async () => Object.keys(await existing(added)), WAIT).toEqual(added)
+    await expect.poll(() => existing(deleted), WAIT).toEqual({})
+    const removedUnits = async () => (await unitNames()).filter((name) => /kept|pruned|valkey|namespaces/.test(name))
+    await expect.poll(removedUnits, WAIT).toEqual([])
+    await setTimeout(UNINSTALL_MS)
+    expect(await existing(retained)).toEqual(before)
+  })
+})

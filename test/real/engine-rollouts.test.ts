@@ -5,6 +5,7 @@ import { engineApp } from './engine-app.ts'
 import { engineArtifacts } from './engine-artifacts.ts'
 import { CLUSTER, engineEnvironment, missingForEngines, REPO } from './engine-environment.ts'
 import { app } from './rollout-apps.ts'
+import { skipNowWithout, skipWithout } from './prerequisites.ts'
 
 const lacking = missingForEngines()
 const APPS = `clusters/${CLUSTER}/apps`
@@ -12,14 +13,16 @@ const WAIT = { timeout: 300_000, interval: 1_000 }
 const SYNC_MS = 120_000
 
 // Not concurrent: Octokit shares pending token requests in a process by installation ID, which two simulators have in common.
-test.skipIf(lacking !== undefined).for(['argocd', 'fleet'] as const)(
-  `the real %s reports a good and a bad merge${lacking === undefined ? '' : ` (${lacking})`}`,
-  async (engine, { skip, signal, onTestFailed, onTestFinished }) => {
+test.for(['argocd', 'fleet'] as const)(
+  'the real %s reports a good and a bad merge',
+  skipWithout(lacking),
+  async (engine, context) => {
+    const { signal, onTestFailed, onTestFinished } = context
     const folder = mkdtempSync('/var/tmp/slipway-engine-programs-')
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
     const artifacts = await engineArtifacts(engine, folder)
     if ('missing' in artifacts) {
-      skip(artifacts.missing)
+      skipNowWithout(context, artifacts.missing)
       return
     }
     await using site = await engineEnvironment({

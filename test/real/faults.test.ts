@@ -4,6 +4,7 @@ import { seeded } from '../../sim/random.ts'
 import { faultName, watchFor, type Fault } from './faults.ts'
 import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
 const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
@@ -69,59 +70,56 @@ const GROUPS: readonly (readonly Fault[])[] = (() => {
   return ALL ? groups : groups.slice(0, 1)
 })()
 
-describe.skipIf(missing !== undefined)(
-  `faults while creating a cluster on real machines, seed ${SEED}${missing === undefined ? '' : ` (${missing})`}`,
-  () => {
-    // Each group has its own environment. Several run at once, because they mostly wait.
-    test.concurrent.each(GROUPS.map((faults, n) => ({ faults, group: n + 1, name: faults.map(faultName).join('; ') })))(
-      'group $group, $name: the cluster becomes Ready and no step is repeated',
-      async ({ faults }) => {
-        await using site = await realEnvironment({ kubernetes: ['1.36.3'] })
-        const spec = site.spec(1)
-        const pull = await site.openPullRequest({ [FILE]: spec })
-        await site.plan(pull)
-        const watch = watchFor(site, faults)
-        await site.forge.merge(REPOSITORY, pull.number, 'ada')
-        const history: string[] = []
-        let run = await watch.meanwhile(site.run(pull, ended))
-        for (let runs = 1; !run.includes('### `home`: done'); runs++) {
-          // A failed run must state the cause and the next action.
-          expect(run).toMatch(/### `home`: failed/)
-          expect(run).toContain('**Next:**')
-          history.push(
-            run
-              .split('\n')
-              .filter((line) => line.trim() !== '')
-              .slice(0, 3)
-              .join(' · '),
-            ...(await journalOf(site, run)),
-          )
-          if (runs === MAX_RUNS) throw new Error(`the run never completes:\n${history.join('\n')}`)
-          const before = run
-          await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
-          run = await watch.meanwhile(site.run(pull, (body) => body !== before && ended(body)))
-        }
-        const happened = await watch.end()
-        console.log(
-          `Injected faults:\n${happened.map((fault) => `  ${faultName(fault)}`).join('\n')}\nRun comments:\n${history.map((line) => `  ${line}`).join('\n')}`,
+describe(`faults while creating a cluster on real machines, seed ${SEED}`, skipWithout(missing), () => {
+  // Each group has its own environment. Several run at once, because they mostly wait.
+  test.concurrent.each(GROUPS.map((faults, n) => ({ faults, group: n + 1, name: faults.map(faultName).join('; ') })))(
+    'group $group, $name: the cluster becomes Ready and no step is repeated',
+    async ({ faults }) => {
+      await using site = await realEnvironment({ kubernetes: ['1.36.3'] })
+      const spec = site.spec(1)
+      const pull = await site.openPullRequest({ [FILE]: spec })
+      await site.plan(pull)
+      const watch = watchFor(site, faults)
+      await site.forge.merge(REPOSITORY, pull.number, 'ada')
+      const history: string[] = []
+      let run = await watch.meanwhile(site.run(pull, ended))
+      for (let runs = 1; !run.includes('### `home`: done'); runs++) {
+        // A failed run must state the cause and the next action.
+        expect(run).toMatch(/### `home`: failed/)
+        expect(run).toContain('**Next:**')
+        history.push(
+          run
+            .split('\n')
+            .filter((line) => line.trim() !== '')
+            .slice(0, 3)
+            .join(' · '),
+          ...(await journalOf(site, run)),
         )
-        expect(happened.map(faultName).sort()).toEqual(faults.map(faultName).sort())
-        expect(await site.kubectl(spec, 'get', 'nodes', '-o', 'name')).toBe('node/cp-1\nnode/w-1')
-        expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1'))
-        expect(
-          site.proxmox.control
-            .vms()
-            .map(({ vmid }) => vmid)
-            .toSorted((a, b) => a - b),
-        ).toEqual([401, 402])
-        expect((await site.forge.deployKeys(REPOSITORY)).map(({ title }) => title).sort()).toEqual(
-          [...new Set((await site.forge.deployKeys(REPOSITORY)).map(({ title }) => title))].sort(),
-        )
-        expect(await site.stepsLeft(spec)).toEqual([])
-      },
-    )
-  },
-)
+        if (runs === MAX_RUNS) throw new Error(`the run never completes:\n${history.join('\n')}`)
+        const before = run
+        await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
+        run = await watch.meanwhile(site.run(pull, (body) => body !== before && ended(body)))
+      }
+      const happened = await watch.end()
+      console.log(
+        `Injected faults:\n${happened.map((fault) => `  ${faultName(fault)}`).join('\n')}\nRun comments:\n${history.map((line) => `  ${line}`).join('\n')}`,
+      )
+      expect(happened.map(faultName).sort()).toEqual(faults.map(faultName).sort())
+      expect(await site.kubectl(spec, 'get', 'nodes', '-o', 'name')).toBe('node/cp-1\nnode/w-1')
+      expect(await traffic((script) => site.on(spec, 'cp-1', script))).toEqual(allTraffic('cp-1', 'w-1'))
+      expect(
+        site.proxmox.control
+          .vms()
+          .map(({ vmid }) => vmid)
+          .toSorted((a, b) => a - b),
+      ).toEqual([401, 402])
+      expect((await site.forge.deployKeys(REPOSITORY)).map(({ title }) => title).sort()).toEqual(
+        [...new Set((await site.forge.deployKeys(REPOSITORY)).map(({ title }) => title))].sort(),
+      )
+      expect(await site.stepsLeft(spec)).toEqual([])
+    },
+  )
+})
 
 /** Reads the journal of the machine that a failed run names, before the next run can remove it. */
 async function journalOf(site: RealEnvironment, run: string): Promise<readonly string[]> {

@@ -10,6 +10,7 @@ import { missingForCi } from './artifact-cache.ts'
 import { missingForComponents } from './component-cluster.ts'
 import { followFirstTutorial, WAIT } from './first-tutorial.ts'
 import { codeBlocks } from './guide.ts'
+import { missingPrograms, skipWithout } from './prerequisites.ts'
 
 const PAGE = '../tutorials/first-week.md'
 const FROM = '1.35.4'
@@ -20,10 +21,12 @@ const NOTE = 'My first note'
 const ADDRESS = '10.4.0.200'
 const charts = { metallb: 'https://metallb.github.io/metallb', traefik: 'https://traefik.github.io/charts' }
 const images = [metallb, traefik]
-const missing = missingForComponents({ images, charts }) ?? missingForCi(kubernetes(FROM), localPath)
+const missing =
+  missingForComponents({ images, charts }) ?? missingForCi(kubernetes(FROM), localPath) ?? missingPrograms('gitea')
 
-test.skipIf(missing !== undefined)(
-  `the installed package publishes an app, adds a worker and upgrades, as the second tutorial says${missing === undefined ? '' : ` (${missing})`}`,
+test(
+  'the installed package publishes an app, adds a worker and upgrades, as the second tutorial says',
+  skipWithout(missing),
   async () => {
     const [prepare = '', push, deploy, addWorker, upgrade = '', check] = codeBlocks(PAGE, 'sh')
     const [manifest = ''] = codeBlocks(PAGE, 'yaml')

@@ -8,13 +8,14 @@ import { type ComponentCluster, missingForComponents, openComponentCluster } fro
 import { FILE } from './environment.ts'
 import { operatorStory, SOPS_OPERATOR, sopsFiles } from './operator-story.ts'
 import { EMPTY_METALLB, METALLB_CRDS } from './small-chart.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const OPTIONS = { images: [fleetPods], ...SOPS_OPERATOR } as const
 const missing = missingForComponents(OPTIONS)
 /** Long enough for the agent's back-off to grow, and within the two minutes for which a run tolerates the failure. */
 const LATE_MS = 70_000
 
-describe.skipIf(missing !== undefined)(`Fleet as pods${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('Fleet as pods', skipWithout(missing), () => {
   let cluster: ComponentCluster
 
   beforeAll(async () => {

@@ -21,6 +21,7 @@ import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import { hostContract, type HostUnderTest } from '../contract/host-contract.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 import { builtSpec } from '../../src/core/spec/built-spec.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
 const TIMEOUT_MS = 300_000
@@ -30,7 +31,7 @@ const REPOSITORY = {
   knownHosts: ['git.example ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'],
 }
 
-describe.skipIf(missing !== undefined)(`a real machine${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('a real machine', skipWithout(missing), () => {
   hostContract('real Debian 12', preparedMachine)
 
   test('the next preparation repairs a package that was being unpacked during a power loss', async () => {

@@ -3,11 +3,13 @@ import { describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { machinesOf } from '../../templates/machines/index.ts'
 import { homeSpec, vm } from '../unit/core/plan-spec.ts'
+import { program } from '../integration/programs/program.ts'
+import { missingPrograms, skipWithout } from './prerequisites.ts'
 
-/** The real binary, if it is installed. It cannot be built from the Go module proxy. */
-const program = execFileSync('sh', ['-c', 'command -v k3s || true'], { encoding: 'utf8' }).trim()
+/** The real binary cannot be built from the Go module proxy. */
+const missing = missingPrograms('k3s')
 
-describe.skipIf(program === '')(`a real k3s${program === '' ? ' (needs k3s on PATH)' : ''}`, () => {
+describe('a real k3s', skipWithout(missing), () => {
   test('accepts every option that servers and agents are given', () => {
     const spec = homeSpec({
       kubernetes: {
@@ -30,7 +32,7 @@ describe.skipIf(program === '')(`a real k3s${program === '' ? ' (needs k3s on PA
       ['server', 'cp-1'],
       ['agent', 'w-1'],
     ] as const) {
-      const help = execFileSync(program, [role, '--help'], { encoding: 'utf8' })
+      const help = execFileSync(program('k3s'), [role, '--help'], { encoding: 'utf8' })
       const file = recipes[machine]?.files.find(({ path }) => path === '/etc/rancher/k3s/config.yaml')
       const { init, join } = k3s![machine]!
       const given = { ...(parse(file?.content ?? '') as Record<string, unknown>), ...init, ...join }
@@ -39,7 +41,7 @@ describe.skipIf(program === '')(`a real k3s${program === '' ? ' (needs k3s on PA
   })
 
   test('supports the version, snapshot and restore commands that backups use', () => {
-    const k3s = (...argv: readonly string[]) => execFileSync(program, argv, { encoding: 'utf8' })
+    const k3s = (...argv: readonly string[]) => execFileSync(program('k3s'), argv, { encoding: 'utf8' })
     expect(k3s('--version')).toMatch(/^k3s version v1\.\d+\.\d+\+k3s\d+ /)
     expect(k3s('etcd-snapshot', 'save', '--help')).toContain('--name ')
     expect(k3s('server', '--help')).toContain('--cluster-reset-restore-path ')

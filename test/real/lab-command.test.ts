@@ -1,10 +1,18 @@
 import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { afterAll, describe, expect, test } from 'vitest'
-import { callDaemon } from '../../lab/daemon.ts'
+import { callDaemon, type LabStatus } from '../../lab/daemon.ts'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
+
+// The daemon outlives its command by design, so it also outlives a killed run of this file.
+const running = (await callDaemon(KEPT, 'status')) as LabStatus | undefined
+if (running !== undefined && readFileSync(`/proc/${running.pid}/environ`, 'utf8').split('\0').includes('VITEST=true'))
+  await lab('down')
+
 const missing =
   missingForLab() ??
   missingForArtifacts() ??
@@ -24,7 +32,7 @@ async function lab(...parameters: readonly string[]): Promise<{ readonly exit: n
   )
 }
 
-describe.skipIf(missing !== undefined)(`npm run lab${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('npm run lab', skipWithout(missing), () => {
   afterAll(() => lab('down'))
 
   test('machines outlive the command, more can be added, and their disks survive a power loss', async () => {

@@ -5,6 +5,7 @@ import { listPods } from '../../runner/index.ts'
 import { type BareHosts, openBareHosts } from './bare-hosts.ts'
 import { FILE, REPOSITORY, type RealEnvironment, realEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
 const NAMES = ['cp-1', 'w-1']
@@ -30,7 +31,7 @@ spec:
       volumes: [{ name: data, hostPath: { path: /var/saver, type: DirectoryOrCreate } }]
 `
 
-describe.skipIf(missing !== undefined)(`ordinary hosts${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('ordinary hosts', skipWithout(missing), () => {
   let site: RealEnvironment
   let hosts: BareHosts
   let spec: string

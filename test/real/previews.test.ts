@@ -7,6 +7,7 @@ import { missingCharts } from './chart-repository.ts'
 import { missingForEngines } from './engine-environment.ts'
 import { monitoring, MONITORING_VALUES, notes, web } from './preview-apps.ts'
 import { previewEnvironment, REPOSITORY, WAIT } from './preview-environment.ts'
+import { missingPrograms, skipWithout } from './prerequisites.ts'
 
 const APP_TEMPLATE = { old: '3.7.3', next: '4.0.1' }
 const STACK = { old: '88.3.0', next: '88.5.3' }
@@ -15,7 +16,7 @@ const CHARTS = [
   ...Object.values(STACK).map((version) => `kube-prometheus-stack-${version}`),
 ]
 const VERSION_LABELS = /^ *(helm\.sh\/chart|chart|app\.kubernetes\.io\/version): .*\n/gm
-const missing = missingForEngines() ?? missingCharts(CHARTS)
+const missing = missingForEngines() ?? missingCharts(CHARTS) ?? missingPrograms('gitea', 'helm')
 
 /** The objects in a comment's rendered differences, as `changed Kind namespace/name`. */
 function renderedChanges(comment: string): readonly string[] {
@@ -25,7 +26,7 @@ function renderedChanges(comment: string): readonly string[] {
     .toSorted()
 }
 
-describe.skipIf(missing !== undefined)(`previews${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('previews', skipWithout(missing), () => {
   let site: Awaited<ReturnType<typeof previewEnvironment>>
   let fork: SimPullRequest
   const previewed: number[] = []

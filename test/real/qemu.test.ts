@@ -29,6 +29,7 @@ import type { Step, StepKind } from '../../src/core/model/step.ts'
 import { caller } from '../unit/sim/proxmox-call.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 import { builtSpec } from '../../src/core/spec/built-spec.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const missing = missingForLab() ?? missingForVirtualMachines()
 /** The timeout for one emulated boot, which takes 30 s on an idle machine and ten times that on a busy one. */
@@ -141,132 +142,129 @@ spec:
   }
 }
 
-describe.skipIf(missing !== undefined)(
-  `a virtual machine behind Proxmox VE's API${missing === undefined ? '' : ` (${missing})`}`,
-  () => {
-    let place: Awaited<ReturnType<typeof site>>
-    let firstBoot = ''
-    const says = (what: string, since: number): void =>
-      console.log(`  ${what.padEnd(48)} ${((performance.now() - since) / 1_000).toFixed(1).padStart(6)} s`)
-    const AGENT = '/nodes/pve1/qemu/401/agent'
-    const bootedAgain = async (before: string): Promise<void> => {
-      const until = Date.now() + BOOT_MS
-      while ([before, ''].includes(await place.on(BOOT_ID).catch(() => ''))) {
-        if (Date.now() > until) throw new Error(`it did not boot again:\n${place.machine().console()}`)
-        await sleep(POLL_MS)
-      }
+describe("a virtual machine behind Proxmox VE's API", skipWithout(missing), () => {
+  let place: Awaited<ReturnType<typeof site>>
+  let firstBoot = ''
+  const says = (what: string, since: number): void =>
+    console.log(`  ${what.padEnd(48)} ${((performance.now() - since) / 1_000).toFixed(1).padStart(6)} s`)
+  const AGENT = '/nodes/pve1/qemu/401/agent'
+  const bootedAgain = async (before: string): Promise<void> => {
+    const until = Date.now() + BOOT_MS
+    while ([before, ''].includes(await place.on(BOOT_ID).catch(() => ''))) {
+      if (Date.now() > until) throw new Error(`it did not boot again:\n${place.machine().console()}`)
+      await sleep(POLL_MS)
     }
-    beforeAll(async () => {
-      place = await site()
-      console.log(
-        `Real: QEMU (${await detectAccelerator(place.image)}), Debian 12 with its own kernel. Simulated: Proxmox VE's API.`,
-      )
-    }, BOOT_MS)
-    afterAll(() => place?.[Symbol.asyncDispose](), SCRIPT_MS)
-
-    test(
-      'is created and started by plan steps, with the configured user, key and address',
-      async () => {
-        await place.perform('fetch-image')
-        expect(await place.perform('create-vm')).toEqual(['needed', 'done'])
-        expect((await place.call('POST', `${AGENT}/ping`)).reason).toBe('VM 401 is not running')
-        const start = performance.now()
-        expect(await place.perform('start-vm')).toEqual(['needed', 'done'])
-        expect((await place.call('POST', `${AGENT}/ping`)).reason).toBe('QEMU guest agent is not running')
-        expect(await place.perform('await-host')).toEqual(['needed', 'done'])
-        says('power on to the end of cloud-init', start)
-
-        expect(await place.on('id -un; hostname; nproc')).toBe('root\ncp-1\n2')
-        expect(await place.on('ip -4 -brief address show eth0')).toContain(`${place.address}/24`)
-        expect(Number(await place.on("df --output=size -BG / | tr -dc '0-9'"))).toBeGreaterThan(17)
-        expect(
-          await place.on(
-            `/usr/lib/apt/apt-helper download-file ${place.debian}/dists/bookworm/Release /root/Release >&2; cat /etc/apt/sources.list`,
-          ),
-        ).toBe(`deb [trusted=yes] ${place.debian} bookworm main`)
-        // A lab container cannot load a kernel module, but a VM can.
-        expect(await place.on('modprobe dummy && lsmod | grep -c ^dummy')).toBe('1')
-      },
-      BOOT_MS,
+  }
+  beforeAll(async () => {
+    place = await site()
+    console.log(
+      `Real: QEMU (${await detectAccelerator(place.image)}), Debian 12 with its own kernel. Simulated: Proxmox VE's API.`,
     )
+  }, BOOT_MS)
+  afterAll(() => place?.[Symbol.asyncDispose](), SCRIPT_MS)
 
-    test('has a guest agent that responds through the API', async () => {
-      expect((await place.call('GET', `${AGENT}/network-get-interfaces`)).data.result).toContainEqual(
-        expect.objectContaining({
-          'ip-addresses': expect.arrayContaining([expect.objectContaining({ 'ip-address': place.address })]),
-        }),
-      )
-      expect((await place.call('POST', `${AGENT}/ping`)).data).toEqual({ result: {} })
-      expect((await place.call('GET', `${AGENT}/get-osinfo`)).data.result).toMatchObject({
-        id: 'debian',
-        'version-id': '12',
-        'kernel-release': await place.on('uname -r'),
-      })
+  test(
+    'is created and started by plan steps, with the configured user, key and address',
+    async () => {
+      await place.perform('fetch-image')
+      expect(await place.perform('create-vm')).toEqual(['needed', 'done'])
+      expect((await place.call('POST', `${AGENT}/ping`)).reason).toBe('VM 401 is not running')
+      const start = performance.now()
+      expect(await place.perform('start-vm')).toEqual(['needed', 'done'])
+      expect((await place.call('POST', `${AGENT}/ping`)).reason).toBe('QEMU guest agent is not running')
+      expect(await place.perform('await-host')).toEqual(['needed', 'done'])
+      says('power on to the end of cloud-init', start)
+
+      expect(await place.on('id -un; hostname; nproc')).toBe('root\ncp-1\n2')
+      expect(await place.on('ip -4 -brief address show eth0')).toContain(`${place.address}/24`)
+      expect(Number(await place.on("df --output=size -BG / | tr -dc '0-9'"))).toBeGreaterThan(17)
+      expect(
+        await place.on(
+          `/usr/lib/apt/apt-helper download-file ${place.debian}/dists/bookworm/Release /root/Release >&2; cat /etc/apt/sources.list`,
+        ),
+      ).toBe(`deb [trusted=yes] ${place.debian} bookworm main`)
+      // A lab container cannot load a kernel module, but a VM can.
+      expect(await place.on('modprobe dummy && lsmod | grep -c ^dummy')).toBe('1')
+    },
+    BOOT_MS,
+  )
+
+  test('has a guest agent that responds through the API', async () => {
+    expect((await place.call('GET', `${AGENT}/network-get-interfaces`)).data.result).toContainEqual(
+      expect.objectContaining({
+        'ip-addresses': expect.arrayContaining([expect.objectContaining({ 'ip-address': place.address })]),
+      }),
+    )
+    expect((await place.call('POST', `${AGENT}/ping`)).data).toEqual({ result: {} })
+    expect((await place.call('GET', `${AGENT}/get-osinfo`)).data.result).toMatchObject({
+      id: 'debian',
+      'version-id': '12',
+      'kernel-release': await place.on('uname -r'),
     })
+  })
 
-    test(
-      'keeps its disk and host key across a power loss and a reboot',
-      async () => {
-        firstBoot = await place.on(BOOT_ID)
-        let start = performance.now()
-        await place.machine().save()
-        says('memory and disk saved', start)
+  test(
+    'keeps its disk and host key across a power loss and a reboot',
+    async () => {
+      firstBoot = await place.on(BOOT_ID)
+      let start = performance.now()
+      await place.machine().save()
+      says('memory and disk saved', start)
 
-        // Changing the hypervisor's search domain regenerates the cloud-init drive, so cloud-init sees a new instance.
-        const { files } = place.step('prepare-host').recipe
-        const { path, content } = files.find((file) => file.path.startsWith('/etc/cloud/'))!
-        place.proxmox.control.setConfig(401, { searchdomain: 'home.arpa' })
-        await place.on(`printf '${content}' > ${path}; echo kept > /root/file; sync`)
-        await place.machine().cutPower()
-        place.proxmox.control.setRunning(401, false)
-        expect((await place.call('GET', `${AGENT}/network-get-interfaces`)).reason).toBe('VM 401 is not running')
-        start = performance.now()
-        expect(await place.perform('start-vm')).toEqual(['needed', 'done'])
-        await bootedAgain(firstBoot)
-        says('power on after it was cut, to SSH', start)
-        expect(await place.on('cat /root/file')).toBe('kept')
+      // Changing the hypervisor's search domain regenerates the cloud-init drive, so cloud-init sees a new instance.
+      const { files } = place.step('prepare-host').recipe
+      const { path, content } = files.find((file) => file.path.startsWith('/etc/cloud/'))!
+      place.proxmox.control.setConfig(401, { searchdomain: 'home.arpa' })
+      await place.on(`printf '${content}' > ${path}; echo kept > /root/file; sync`)
+      await place.machine().cutPower()
+      place.proxmox.control.setRunning(401, false)
+      expect((await place.call('GET', `${AGENT}/network-get-interfaces`)).reason).toBe('VM 401 is not running')
+      start = performance.now()
+      expect(await place.perform('start-vm')).toEqual(['needed', 'done'])
+      await bootedAgain(firstBoot)
+      says('power on after it was cut, to SSH', start)
+      expect(await place.on('cat /root/file')).toBe('kept')
 
-        // An emulated boot takes 30 s, so this needs KVM or an exhaustive run.
-        if (!ALL && (await detectAccelerator(place.image)) !== 'kvm') return
-        const second = await place.on(BOOT_ID)
-        start = performance.now()
-        await place.on('systemctl reboot').catch(() => undefined)
-        await bootedAgain(second)
-        says('reboot from inside, to SSH', start)
-        expect(await place.on('cat /root/file')).toBe('kept')
-      },
-      3 * BOOT_MS,
-    )
+      // An emulated boot takes 30 s, so this needs KVM or an exhaustive run.
+      if (!ALL && (await detectAccelerator(place.image)) !== 'kvm') return
+      const second = await place.on(BOOT_ID)
+      start = performance.now()
+      await place.on('systemctl reboot').catch(() => undefined)
+      await bootedAgain(second)
+      says('reboot from inside, to SSH', start)
+      expect(await place.on('cat /root/file')).toBe('kept')
+    },
+    3 * BOOT_MS,
+  )
 
-    test(
-      'returns to its snapshot within seconds, whether it is running or off',
-      async () => {
-        expect((await place.call('POST', '/nodes/pve1/qemu/401/status/reset')).status).toBe(200)
-        await expect
-          .poll(async () => (await place.call('POST', `${AGENT}/ping`)).reason, { timeout: SCRIPT_MS })
-          .toBe('QEMU guest agent is not running')
-        for (const state of ['on', 'off'] as const) {
-          if (state === 'off') await place.machine().cutPower()
-          const start = performance.now()
-          await place.machine().restore()
-          await expect.poll(() => place.on(BOOT_ID).catch(() => ''), { timeout: SCRIPT_MS }).toBe(firstBoot)
-          says(`restored from ${state}, to SSH`, start)
-          expect(await place.on('ls /root; echo changed > /root/other; sync')).toBe('Release')
-          expect(Math.abs(Number(await place.on('date +%s')) - Date.now() / 1_000)).toBeLessThan(30)
-        }
-      },
-      BOOT_MS,
-    )
+  test(
+    'returns to its snapshot within seconds, whether it is running or off',
+    async () => {
+      expect((await place.call('POST', '/nodes/pve1/qemu/401/status/reset')).status).toBe(200)
+      await expect
+        .poll(async () => (await place.call('POST', `${AGENT}/ping`)).reason, { timeout: SCRIPT_MS })
+        .toBe('QEMU guest agent is not running')
+      for (const state of ['on', 'off'] as const) {
+        if (state === 'off') await place.machine().cutPower()
+        const start = performance.now()
+        await place.machine().restore()
+        await expect.poll(() => place.on(BOOT_ID).catch(() => ''), { timeout: SCRIPT_MS }).toBe(firstBoot)
+        says(`restored from ${state}, to SSH`, start)
+        expect(await place.on('ls /root; echo changed > /root/other; sync')).toBe('Release')
+        expect(Math.abs(Number(await place.on('date +%s')) - Date.now() / 1_000)).toBeLessThan(30)
+      }
+    },
+    BOOT_MS,
+  )
 
-    test(
-      'leaves nothing behind when it is destroyed',
-      async () => {
-        const destroy: Step<'destroy-vm'> = { ...place.step('start-vm'), kind: 'destroy-vm' }
-        expect(await place.perform('destroy-vm', destroy)).toEqual(['needed', 'done'])
-        expect(readdirSync(place.disks)).toEqual([])
-        expect(() => place.machine()).toThrow('there is no machine')
-      },
-      BOOT_MS,
-    )
-  },
-)
+  test(
+    'leaves nothing behind when it is destroyed',
+    async () => {
+      const destroy: Step<'destroy-vm'> = { ...place.step('start-vm'), kind: 'destroy-vm' }
+      expect(await place.perform('destroy-vm', destroy)).toEqual(['needed', 'done'])
+      expect(readdirSync(place.disks)).toEqual([])
+      expect(() => place.machine()).toThrow('there is no machine')
+    },
+    BOOT_MS,
+  )
+})

@@ -7,6 +7,7 @@ import { checkoutCommand } from '../../tour/child.ts'
 import { CURRENT, unpackRelease } from '../integration/release.ts'
 import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
 import { REPOSITORY } from './environment.ts'
+import { skipWithout } from './prerequisites.ts'
 
 /** The commit of the previous release. */
 const RELEASE = '992d0d0c'
@@ -35,56 +36,53 @@ async function podLives(cluster: ComponentCluster): Promise<readonly string[]> {
   return table.split('\n').map((row) => row.trim().replaceAll(/ +/g, ' '))
 }
 
-test.skipIf(missing !== undefined)(
-  `this release takes over a cluster of ${RELEASE}, and no pod restarts${missing === undefined ? '' : ` (${missing})`}`,
-  async () => {
-    const cluster = await openComponentCluster({ ...OPTIONS, command: checkoutCommand(unpackRelease(RELEASE)) })
-    onTestFinished(async ({ task }) => {
-      if (task.result?.state === 'fail') await cluster.explainFailure()
-      await cluster[Symbol.asyncDispose]()
-    })
-    const { site, checkout } = cluster
-    const spec = (workers: number): string =>
-      cluster.spec(workers, SECTIONS).replace('engine: flux', 'engine: flux, secrets: { sops: true, separate: true }')
-    await cluster.apply(spec(1), { '.sops.yaml': starterSops('home', [(await newAgeKey()).recipient]) })
+test(`this release takes over a cluster of ${RELEASE}, and no pod restarts`, skipWithout(missing), async () => {
+  const cluster = await openComponentCluster({ ...OPTIONS, command: checkoutCommand(unpackRelease(RELEASE)) })
+  onTestFinished(async ({ task }) => {
+    if (task.result?.state === 'fail') await cluster.explainFailure()
+    await cluster[Symbol.asyncDispose]()
+  })
+  const { site, checkout } = cluster
+  const spec = (workers: number): string =>
+    cluster.spec(workers, SECTIONS).replace('engine: flux', 'engine: flux, secrets: { sops: true, separate: true }')
+  await cluster.apply(spec(1), { '.sops.yaml': starterSops('home', [(await newAgeKey()).recipient]) })
 
-    // The test reaches the cluster with this checkout's code, which may raise the format of the runner's state.
-    await site.runner.stop()
-    const inDatabase = (command: string) => cluster.kubectl('-n', 'postgresql', ...command.split(' '))
-    const ready = 'wait pod/postgresql-1 --for=condition=Ready --timeout=10s'
-    await cluster.until('the database', () => inDatabase(ready), CLUSTER_SECONDS)
-    await cluster.until('the dumps', () => inDatabase('get cronjob postgresql-dump'), CLUSTER_SECONDS)
-    expect(await inDatabase('get cronjobs')).not.toContain('drill')
-    const before = await podLives(cluster)
-    console.log(before.join('\n'))
-    const lostPods = async (): Promise<readonly string[]> => {
-      const now = await podLives(cluster)
-      return before.filter((pod) => !now.includes(pod))
-    }
+  // The test reaches the cluster with this checkout's code, which may raise the format of the runner's state.
+  await site.runner.stop()
+  const inDatabase = (command: string) => cluster.kubectl('-n', 'postgresql', ...command.split(' '))
+  const ready = 'wait pod/postgresql-1 --for=condition=Ready --timeout=10s'
+  await cluster.until('the database', () => inDatabase(ready), CLUSTER_SECONDS)
+  await cluster.until('the dumps', () => inDatabase('get cronjob postgresql-dump'), CLUSTER_SECONDS)
+  expect(await inDatabase('get cronjobs')).not.toContain('drill')
+  const before = await podLives(cluster)
+  console.log(before.join('\n'))
+  const lostPods = async (): Promise<readonly string[]> => {
+    const now = await podLives(cluster)
+    return before.filter((pod) => !now.includes(pod))
+  }
 
-    await site.switchRelease(checkoutCommand(CURRENT))
-    expect(await site.stepsLeft(spec(1))).toEqual([])
+  await site.switchRelease(checkoutCommand(CURRENT))
+  expect(await site.stepsLeft(spec(1))).toEqual([])
 
-    console.log(
-      await checkout.run(`git switch --quiet --create bundle && slipway render
+  console.log(
+    await checkout.run(`git switch --quiet --create bundle && slipway render
 git add --all && git commit --quiet --message bundle && git push --quiet origin bundle && git switch --quiet main`),
-    )
-    const pull = await checkout.openPullRequest('bundle')
-    console.log(await site.plan(pull))
-    await site.forge.merge(REPOSITORY, pull.number, 'ada')
-    await cluster.until(
-      'the rollout',
-      async () => {
-        const comments = await site.forge.comments(REPOSITORY, pull.number)
-        expect(comments.map(({ body }) => body).join('\n')).toContain('Rolled out to `home`')
-      },
-      CLUSTER_SECONDS,
-    )
-    expect(await inDatabase('get cronjobs')).toContain('postgresql-drill')
-    expect(await lostPods()).toEqual([])
+  )
+  const pull = await checkout.openPullRequest('bundle')
+  console.log(await site.plan(pull))
+  await site.forge.merge(REPOSITORY, pull.number, 'ada')
+  await cluster.until(
+    'the rollout',
+    async () => {
+      const comments = await site.forge.comments(REPOSITORY, pull.number)
+      expect(comments.map(({ body }) => body).join('\n')).toContain('Rolled out to `home`')
+    },
+    CLUSTER_SECONDS,
+  )
+  expect(await inDatabase('get cronjobs')).toContain('postgresql-drill')
+  expect(await lostPods()).toEqual([])
 
-    // The first run of the new runner may move one CoreDNS pod, as the changelog says.
-    expect(await cluster.apply(spec(2))).toContain('3 nodes')
-    expect((await lostPods()).join('\n')).toMatch(/^(coredns-.*)?$/)
-  },
-)
+  // The first run of the new runner may move one CoreDNS pod, as the changelog says.
+  expect(await cluster.apply(spec(2))).toContain('3 nodes')
+  expect((await lostPods()).join('\n')).toMatch(/^(coredns-.*)?$/)
+})

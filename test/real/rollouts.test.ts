@@ -7,8 +7,9 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { missingForArtifacts, missingForLab } from '../../lab/requirements.ts'
 import { followFirstTutorial, REPOSITORY, WAIT } from './first-tutorial.ts'
 import { app } from './rollout-apps.ts'
+import { missingPrograms, skipWithout } from './prerequisites.ts'
 
-const missing = missingForLab() ?? missingForArtifacts()
+const missing = missingForLab() ?? missingForArtifacts() ?? missingPrograms('gitea')
 const APPS = 'clusters/home/apps'
 /** A Secret's value. Flux substitutes it into manifests, and the API server, Helm and the kubelet quote it. */
 const PLANTED = 'planted-value-7f3a'
@@ -40,9 +41,9 @@ async function notificationServer(): Promise<{ readonly url: string; readonly bo
   return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/topic`, bodies }
 }
 
-test.skipIf(missing !== undefined)(
-  `every merge gets its own result from real Gitea and Flux${missing === undefined ? '' : ` (${missing})`}`,
-  { timeout: 45 * 60_000 },
+test(
+  'every merge gets its own result from real Gitea and Flux',
+  { ...skipWithout(missing), timeout: 45 * 60_000 },
   async () => {
     const notifications = await notificationServer()
     await using homelab = await followFirstTutorial(

@@ -6,6 +6,7 @@ import {
   verifyCluster,
 } from './component-cluster.ts'
 import { allTraffic, traffic } from './traffic.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const CALICO = '3.32.1'
 const CHARTS = 'https://docs.tigera.io/calico/charts'
@@ -21,7 +22,7 @@ const OPTIONS = {
 const missing = missingForComponents(OPTIONS)
 const NODES = ['cp-1', 'w-1']
 
-describe.skipIf(missing !== undefined)(`Calico${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('Calico', skipWithout(missing), () => {
   let cluster: ComponentCluster
 
   beforeAll(async () => {

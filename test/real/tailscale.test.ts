@@ -23,6 +23,7 @@ import { builtSpec } from '../../src/core/spec/built-spec.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
 import { missingForCi } from './artifact-cache.ts'
 import { type LabTailnet, openTailnet } from './tailnet.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const missing = missingForLab() ?? missingForArtifacts() ?? missingForCi(tailscale, tailscaleControl)
 const LAUNCHER = join(import.meta.dirname, '../../bin/slipway.js')
@@ -43,7 +44,7 @@ const SETTINGS = [
 type Name = 'desk' | 'shelf'
 
 // Only K3s clusters join a tailnet, and the lab has no K3s. So this runs the plan's steps for Tailscale, and no others.
-describe.skipIf(missing !== undefined)(`hosts on a real tailnet${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('hosts on a real tailnet', skipWithout(missing), () => {
   const parts = new AsyncDisposableStack()
   let folder: string
   let tailnet: LabTailnet<Name>

@@ -11,68 +11,76 @@ import { newAgeKey } from '../../src/secrets/age.ts'
 import { installFromTarball, snapshotRepository } from '../support/installed-package.ts'
 import { FILE, REPOSITORY, realEnvironment } from './environment.ts'
 import { deployWorkload, watchAvailability } from './workload.ts'
+import { missingForArtifacts, missingForLab } from '../../lab/requirements.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const NODES = ['cp-1', 'w-1', 'w-2']
 
 /** The UTC time of day, some hours from now. */
 const inHours = (hours: number): string => new Date(Date.now() + hours * 3_600_000).toISOString().slice(11, 16)
 
-test('the installed package installs a security update on every node, unattended, while a workload stays available', async () => {
-  await using parts = new AsyncDisposableStack()
-  const directory = realpathSync(mkdtempSync(join(tmpdir(), 'slipway-unattended-')))
-  parts.defer(() => rmSync(directory, { recursive: true, force: true }))
-  await snapshotRepository(join(directory, 'checkout'))
-  const command = await installFromTarball(join(directory, 'checkout'), join(directory, 'prefix'))
-  const site = parts.use(await realEnvironment({ kubernetes: ['1.36.3'], command, allow: { impact: 'reboot' } }))
-  const merge = async (text: string) => {
-    const pull = await site.openPullRequest({ [FILE]: text })
-    await site.plan(pull)
-    await site.forge.merge(REPOSITORY, pull.number, 'ada')
-    return pull
-  }
-  const spec = site.spec(2, { more: `  backup: { etcd: { recipients: [${(await newAgeKey()).recipient}] } }\n` })
-  expect(await site.run(await merge(spec))).toContain('### `home`: done')
-  await deployWorkload(site, spec)
+const missing = missingForLab() ?? missingForArtifacts()
 
-  await writeRepository(
-    join(site.folder, 'files/debian-security'),
-    { codename: 'bookworm-security', component: 'main' },
-    ['1.0', '2.0'].map((version) => ({
-      name: 'lab-fix',
-      version,
-      description: 'has a security update',
-      files: { 'usr/share/doc/lab-fix/version': `${version}\n` },
-    })),
-    parts.use(await newSigningKey()),
-  )
-  const onEachNode = (script: string) => Promise.all(NODES.map((name) => site.on(spec, name, script)))
-  await onEachNode(`set -e
+test(
+  'the installed package installs a security update on every node, unattended, while a workload stays available',
+  skipWithout(missing),
+  async () => {
+    await using parts = new AsyncDisposableStack()
+    const directory = realpathSync(mkdtempSync(join(tmpdir(), 'slipway-unattended-')))
+    parts.defer(() => rmSync(directory, { recursive: true, force: true }))
+    await snapshotRepository(join(directory, 'checkout'))
+    const command = await installFromTarball(join(directory, 'checkout'), join(directory, 'prefix'))
+    const site = parts.use(await realEnvironment({ kubernetes: ['1.36.3'], command, allow: { impact: 'reboot' } }))
+    const merge = async (text: string) => {
+      const pull = await site.openPullRequest({ [FILE]: text })
+      await site.plan(pull)
+      await site.forge.merge(REPOSITORY, pull.number, 'ada')
+      return pull
+    }
+    const spec = site.spec(2, { more: `  backup: { etcd: { recipients: [${(await newAgeKey()).recipient}] } }\n` })
+    expect(await site.run(await merge(spec))).toContain('### `home`: done')
+    await deployWorkload(site, spec)
+
+    await writeRepository(
+      join(site.folder, 'files/debian-security'),
+      { codename: 'bookworm-security', component: 'main' },
+      ['1.0', '2.0'].map((version) => ({
+        name: 'lab-fix',
+        version,
+        description: 'has a security update',
+        files: { 'usr/share/doc/lab-fix/version': `${version}\n` },
+      })),
+      parts.use(await newSigningKey()),
+    )
+    const onEachNode = (script: string) => Promise.all(NODES.map((name) => site.on(spec, name, script)))
+    await onEachNode(`set -e
 echo 'deb [trusted=yes] ${site.lab.files}/debian-security bookworm-security main' > /etc/apt/sources.list.d/lab.list
 apt-get -q -y update && apt-get -q -y install lab-fix=1.0
 touch /run/lab-was-here`)
-  await site.on(spec, 'w-2', 'touch /run/reboot-required')
+    await site.on(spec, 'w-2', 'touch /run/reboot-required')
 
-  // This merge plans no step, so everything that follows is the runner's own doing.
-  const watch = watchAvailability(site, spec)
-  const window = `{ from: '${inHours(-1)}', to: '${inHours(3)}' }`
-  await merge(`${spec}  upgrades: { unattended: true, window: ${window} }\n`)
-  const keys = fileKeystore(join(site.folder, 'state'))
-  const { repository } = readIdentity(keys)!.repositories[0]!
-  const result = await site.until('the unattended run', () => updateStore(keys, repository, 'home').read().result)
-  const seen = await watch.end()
-  const log = readFileSync(join(site.folder, 'runner.log'), 'utf8').split('\n')
-  console.log(`${log.filter((line) => line.includes('updates')).join('\n')}\nThe shop: ${JSON.stringify(seen)}`)
+    // This merge plans no step, so everything that follows is the runner's own doing.
+    const watch = watchAvailability(site, spec)
+    const window = `{ from: '${inHours(-1)}', to: '${inHours(3)}' }`
+    await merge(`${spec}  upgrades: { unattended: true, window: ${window} }\n`)
+    const keys = fileKeystore(join(site.folder, 'state'))
+    const { repository } = readIdentity(keys)!.repositories[0]!
+    const result = await site.until('the unattended run', () => updateStore(keys, repository, 'home').read().result)
+    const seen = await watch.end()
+    const log = readFileSync(join(site.folder, 'runner.log'), 'utf8').split('\n')
+    console.log(`${log.filter((line) => line.includes('updates')).join('\n')}\nThe shop: ${JSON.stringify(seen)}`)
 
-  expect(result).toMatchObject({ state: 'succeeded', machines: NODES, remaining: [] })
-  expect(seen.looks).toBeGreaterThan(0)
-  expect(seen.least).toBeGreaterThanOrEqual(1)
-  expect(
-    fileBackups(keys, repository, 'home')
-      .list()
-      .map(({ reason }) => reason),
-  ).toContain('before unattended updates')
-  const state = "dpkg-query -W -f '${Version}\\n' lab-fix; [ -e /run/lab-was-here ] || echo rebooted"
-  expect(await onEachNode(state)).toEqual(['2.0', '2.0', '2.0\nrebooted'])
-  expect(await site.kubectl(spec, 'get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
-  expect(await site.stepsLeft(spec)).toEqual([])
-})
+    expect(result).toMatchObject({ state: 'succeeded', machines: NODES, remaining: [] })
+    expect(seen.looks).toBeGreaterThan(0)
+    expect(seen.least).toBeGreaterThanOrEqual(1)
+    expect(
+      fileBackups(keys, repository, 'home')
+        .list()
+        .map(({ reason }) => reason),
+    ).toContain('before unattended updates')
+    const state = "dpkg-query -W -f '${Version}\\n' lab-fix; [ -e /run/lab-was-here ] || echo rebooted"
+    expect(await onEachNode(state)).toEqual(['2.0', '2.0', '2.0\nrebooted'])
+    expect(await site.kubectl(spec, 'get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
+    expect(await site.stepsLeft(spec)).toEqual([])
+  },
+)

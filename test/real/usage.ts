@@ -1,10 +1,14 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
-import { launchBrowser } from '../integration/dashboard/browser.ts'
+import { CHROMIUM, launchBrowser } from '../integration/dashboard/browser.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 import type { ComponentCluster } from './component-cluster.ts'
 import { REPOSITORY } from './environment.ts'
+import { missingPrograms } from './prerequisites.ts'
+
+export const missingForUsage = existsSync(CHROMIUM) ? missingPrograms('tmux') : `needs ${CHROMIUM}`
 
 const BUSYBOX = 'docker.io/library/busybox:1.35.0'
 const SCREENSHOT = join(ARTIFACT_CACHE, 'dashboard.png')

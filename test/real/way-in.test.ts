@@ -15,7 +15,8 @@ import { missingForCi } from './artifact-cache.ts'
 import { type ComponentCluster, missingForComponents, openComponentCluster } from './component-cluster.ts'
 import { FILE } from './environment.ts'
 import { codeBlocks } from './guide.ts'
-import { expectUsage } from './usage.ts'
+import { expectUsage, missingForUsage } from './usage.ts'
+import { skipWithout } from './prerequisites.ts'
 
 const charts = {
   metallb: 'https://metallb.github.io/metallb',
@@ -88,7 +89,7 @@ function componentRoute(text: string): string {
     .join('---\n')
 }
 
-describe.skipIf(missing !== undefined)(`the way into a cluster${missing === undefined ? '' : ` (${missing})`}`, () => {
+describe('the way into a cluster', skipWithout(missing), () => {
   let acme: AcmeServer
   let cluster: ComponentCluster
   let address: string
@@ -195,7 +196,7 @@ describe.skipIf(missing !== undefined)(`the way into a cluster${missing === unde
     expect(output).toContain('5 of 5 chains are valid')
   })
 
-  test('`status --watch` and the dashboard show usage and health', async () => {
+  test('`status --watch` and the dashboard show usage and health', skipWithout(missingForUsage), async () => {
     expect.hasAssertions()
     await expectUsage(cluster, ['metallb', 'traefik', 'cert-manager', 'metrics-server'])
   })

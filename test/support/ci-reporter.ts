@@ -1,30 +1,56 @@
 import { appendFileSync } from 'node:fs'
-import type { Reporter, TestCase, TestModule } from 'vitest/node'
+import type { Reporter, TestCase, TestModule, TestSpecification, Vitest } from 'vitest/node'
 
-/**
- * Vitest reporter for `.ci/run`. It appends "PASSED FAILED SKIPPED" to the file named by CI_COUNTS.
- * A skipped test counts as failed unless its title or skip note names one of the missing prerequisites in CI_MISSING (one per line).
- */
-export default class CiReporter implements Reporter {
-  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
-    const missing = (process.env['CI_MISSING'] ?? '').split('\n').filter((line) => line !== '')
-    const counts = { passed: 0, failed: unhandledErrors.length, skipped: 0 }
-    for (const module of modules) {
-      // Import errors and failed hooks belong to a file or a suite, not to a test.
-      counts.failed += [module, ...module.children.allSuites()].filter((suite) => suite.errors().length > 0).length
-      for (const test of module.children.allTests()) counts[outcomeOf(test, missing)] += 1
-    }
-    if (counts.failed > 0) process.exitCode = 1
-    appendFileSync(process.env['CI_COUNTS']!, `${counts.passed} ${counts.failed} ${counts.skipped}\n`)
+declare module 'vitest' {
+  interface TaskMeta {
+    /** The missing prerequisite for which the test is skipped. See `test/real/prerequisites.ts`. */
+    missing?: string
   }
 }
 
-function outcomeOf(test: TestCase, missing: readonly string[]): 'passed' | 'failed' | 'skipped' {
-  const result = test.result()
-  if (result.state === 'passed' || result.state === 'failed') return result.state
-  const note = result.state === 'skipped' && result.note !== undefined ? ` (${result.note})` : ''
-  const title = `${test.fullName}${note}`
-  const isAnnounced = missing.some((prerequisite) => title.includes(prerequisite))
-  console.log(`${isAnnounced ? 'Skipped' : 'Unexpected skip'}: ${test.module.relativeModuleId} > ${title}`)
-  return isAnnounced ? 'skipped' : 'failed'
+/**
+ * Vitest reporter for `.ci/run`. It appends "PASSED FAILED SKIPPED [MISSING PREREQUISITES]" to the file named by CI_COUNTS.
+ * A skipped test counts as failed unless it names a missing prerequisite, or the user selected tests by title or line.
+ */
+export default class CiReporter implements Reporter {
+  #isNarrowed = false
+
+  onInit({ config }: Vitest): void {
+    this.#isNarrowed = config.testNamePattern !== undefined
+  }
+
+  onTestRunStart(specifications: readonly TestSpecification[]): void {
+    this.#isNarrowed ||= specifications.some(({ testLines = [] }) => testLines.length > 0)
+  }
+
+  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
+    const counts = { passed: 0, failed: unhandledErrors.length, skipped: 0 }
+    const missing = new Set<string>()
+    for (const module of modules) {
+      // Import errors and failed hooks belong to a file or a suite, not to a test.
+      counts.failed += [module, ...module.children.allSuites()].filter((suite) => suite.errors().length > 0).length
+      for (const test of module.children.allTests()) {
+        const outcome = this.#outcomeOf(test)
+        counts[outcome] += 1
+        const reason = test.meta().missing
+        if (outcome === 'skipped' && reason !== undefined) missing.add(reason.replaceAll(/\s+/g, ' '))
+      }
+    }
+    if (counts.failed > 0) process.exitCode = 1
+    const line = [counts.passed, counts.failed, counts.skipped, [...missing].join('; ')].join(' ').trimEnd()
+    appendFileSync(process.env['CI_COUNTS']!, `${line}\n`)
+  }
+
+  #outcomeOf(test: TestCase): 'passed' | 'failed' | 'skipped' {
+    const { state } = test.result()
+    if (state === 'passed' || state === 'failed') return state
+    const title = `${test.module.relativeModuleId} > ${test.fullName}`
+    const { missing } = test.meta()
+    if (missing !== undefined) console.log(`Skipped: ${title} (${missing})`)
+    else if (!this.#isNarrowed) {
+      console.log(`Unexpected skip: ${title}`)
+      return 'failed'
+    }
+    return 'skipped'
+  }
 }
