@@ -2,7 +2,7 @@ import type { Component, KubeObject } from '../src/core/model/component.ts'
 import type { EngineKeys, FetchRequest, GitopsEngine, WatchedObject } from '../src/core/model/gitops-engine.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { sopsOperatorIdentity, sopsOperatorDecryptor } from '../src/core/gitops/sops-operator.ts'
-import { NAMESPACE, project, REFRESH, ROOT, rootApplication } from './objects.ts'
+import { NAMESPACE, project, REFRESH, removalEffect, ROOT, rootApplication } from './objects.ts'
 import { renderArgocd } from './render.ts'
 import { readArgocdFetch, readArgocdDecryption, readArgocdStatus } from './status.ts'
 import { install } from './install.ts'
@@ -16,6 +16,7 @@ export const argocd: GitopsEngine = {
   point: (spec) => [project(spec), rootApplication(spec)],
   credentials,
   render: renderArgocd,
+  removalEffect,
   watched,
   watchedComponents,
   readStatus: readArgocdStatus,

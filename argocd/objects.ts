@@ -1,5 +1,7 @@
-import { createsOnlyNamespaces, marks } from '../src/core/gitops/bundle-directory.ts'
+import { listAt, textAt } from '../src/core/base/records.ts'
+import { ARGOCD_NO_PRUNE, createsOnlyNamespaces, marks } from '../src/core/gitops/bundle-directory.ts'
 import type { ChartSource, Component, KubeObject } from '../src/core/model/component.ts'
+import type { RemovalEffect } from '../src/core/model/gitops-engine.ts'
 import type { Values } from '../src/core/spec/document/values.ts'
 import { gitopsDirectory } from '../src/core/spec/layout.ts'
 import { yamlDocument } from '../src/core/gitops/manifest.ts'
@@ -53,6 +55,9 @@ export function rootApplication(spec: ClusterSpec): KubeObject {
 export function application(spec: ClusterSpec, component: Component, { wave, gates }: Wave): KubeObject {
   // A spec change never removes the user's manifests, so their Application does not cascade.
   const cascades = component.owner === 'engine' && component.source.from !== 'path' && !component.stateful
+  // Deleting an Application runs its chart's delete hooks even without cascading, and Longhorn's uninstalls it. The
+  // Application of a directory has no hooks and may go: it would only report that its directory is missing.
+  const stays = component.stateful && component.source.from === 'chart'
   return {
     apiVersion: 'argoproj.io/v1alpha1',
     kind: 'Application',
@@ -62,6 +67,7 @@ export function application(spec: ClusterSpec, component: Component, { wave, gat
       annotations: {
         ...marks(component),
         'argocd.argoproj.io/sync-wave': String(wave),
+        ...(stays ? ARGOCD_NO_PRUNE : {}),
         ...(gates ? { [GATES_WAVE]: 'true' } : {}),
         ...(component.waitsFor.length === 0 ? {} : { [WAITS_FOR]: component.waitsFor.join(',') }),
       },
@@ -79,6 +85,17 @@ export function application(spec: ClusterSpec, component: Component, { wave, gat
       }),
     },
   }
+}
+
+/**
+ * The root reads `Prune=false` from the live Application. The controller adds the finalizer for delete hooks by itself.
+ * @see argoproj/argo-cd, gitops-engine/pkg/sync/sync_context.go (pruneObject), controller/appcontroller.go
+ */
+export function removalEffect(unit: unknown): RemovalEffect {
+  const options = textAt(unit, 'metadata', 'annotations', 'argocd.argoproj.io/sync-options').split(',')
+  if (options.some((option) => option.trim() === 'Prune=false')) return 'keeps'
+  if (listAt(unit, 'metadata', 'finalizers').includes(CASCADE)) return 'uninstalls'
+  return textAt(unit, 'spec', 'source', 'chart') === '' ? 'keeps' : 'runs-hooks'
 }
 
 function sourceOf(spec: ClusterSpec, component: Component): Readonly<Record<string, unknown>> {

@@ -1,4 +1,5 @@
 import { valueAt } from '../src/core/base/records.ts'
+import { ARGOCD_NO_PRUNE } from '../src/core/gitops/bundle-directory.ts'
 import type { Component, KubeObject } from '../src/core/model/component.ts'
 import type { Values } from '../src/core/spec/document/values.ts'
 
@@ -65,8 +66,7 @@ export function applicationHealthCheck(namespace: string, values: Values | undef
       labels: { 'app.kubernetes.io/name': 'argocd-cm', 'app.kubernetes.io/part-of': 'argocd' },
       annotations: {
         'argocd.argoproj.io/sync-wave': '-1',
-        'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
-        'argocd.argoproj.io/compare-options': 'IgnoreExtraneous',
+        ...ARGOCD_NO_PRUNE,
       },
     },
     data: { [HEALTH_CHECK_KEY]: typeof own === 'string' ? own : HEALTH_CHECK },

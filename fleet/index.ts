@@ -1,3 +1,4 @@
+import { valueAt } from '../src/core/base/records.ts'
 import type { Component, KubeObject } from '../src/core/model/component.ts'
 import { conditionOf, lacksCrdOrWebhook } from '../src/core/model/conditions.ts'
 import type { EngineKeys, FetchRequest, GitopsEngine, WatchedObject } from '../src/core/model/gitops-engine.ts'
@@ -28,6 +29,7 @@ export const fleet: GitopsEngine = {
   point: (spec, components) => [gitRepo(spec, components)],
   credentials,
   render: renderFleet,
+  removalEffect: (unit) => (valueAt(unit, 'keepResources') === true ? 'keeps' : 'uninstalls'),
   watched,
   watchedComponents: (components) =>
     components

@@ -1,3 +1,4 @@
+import { valueAt } from '../src/core/base/records.ts'
 import { createsOnlyNamespaces } from '../src/core/gitops/bundle-directory.ts'
 import type { Component, KubeObject } from '../src/core/model/component.ts'
 import type { EngineKeys, GitopsEngine, WatchedObject } from '../src/core/model/gitops-engine.ts'
@@ -16,6 +17,7 @@ export const flux: GitopsEngine = {
   point: (spec) => [gitRepository(spec), rootKustomization(spec)],
   credentials,
   render: renderFlux,
+  removalEffect: (unit) => (valueAt(unit, 'spec', 'prune') === false ? 'keeps' : 'uninstalls'),
   watched,
   watchedComponents: (components) =>
     components

@@ -7,6 +7,7 @@ export const noEngine: GitopsEngine<'none'> = {
   point: () => [],
   credentials: () => [],
   render: () => new Map(),
+  removalEffect: () => 'keeps',
   watched: () => [],
   watchedComponents: () => [],
   readStatus: () => ({ state: 'unknown' }),

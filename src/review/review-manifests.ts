@@ -1,3 +1,4 @@
+import { removedUnitFiles } from '../blueprint/removals.ts'
 import { canonical } from '../core/base/canonical.ts'
 import { differingKeys } from '../core/base/differing-keys.ts'
 import type { DataLoss, ManifestChanges, ManifestReview } from '../core/gitops/manifest-review.ts'
@@ -106,7 +107,8 @@ async function compareManaged(
       await compareBundles(context, old, now),
     ]),
   )
-  const components = { ...compareComponents(old.spec, now.spec, now.file), objects: [] }
+  const units = await context.before.read(now.spec ? removedUnitFiles(now.spec, context.before.files.keys()) : [])
+  const components = { ...compareComponents(old.spec, now.spec, now.file, units), objects: [] }
   return { ...combineChanges([resolved, components]), engine: old.target.engine, spec: now.spec }
 }
 

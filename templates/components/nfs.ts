@@ -50,6 +50,8 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
     namespace: 'kube-system',
     version: settings.version,
     disableWait: hasOptionalMachine(spec),
+    // Without the driver, pods cannot unmount their volumes, so they never stop and no node can be drained.
+    stateful: true,
     values: {},
   })
   const object = storageClass({

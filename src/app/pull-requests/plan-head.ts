@@ -26,6 +26,7 @@ import {
 } from './affected-clusters.ts'
 import { deriveMerged } from './derive-merged.ts'
 import { readBudget } from './read-budget.ts'
+import { removalProblems } from './removal-problems.ts'
 import { type ObjectReview, reviewObjects } from './review-objects.ts'
 import { reviewSecrets } from './review-secrets.ts'
 import { withoutUnrelatedPlan } from './unrelated-plan.ts'
@@ -189,6 +190,10 @@ async function loadCluster(
   try {
     headDifference = bundle && (await bundleDifference(app, info, pull.head, tree, bundle, seed))
     baseDifference = bundle && (await bundleDifference(app, info, mergeBase.commit ?? pull.head, before, bundle))
+    if (bundle && derived.spec && base.commit !== undefined) {
+      const removal = { before: previous?.spec, after: derived.spec, paths: before.files.keys(), tip: base.commit }
+      problems.push(...(await removalProblems(app, info, { ...removal, facts: facts?.facts })))
+    }
   } catch (error) {
     problems.push(permanentProblem(error))
   }

@@ -22,6 +22,7 @@ import { writablePath } from '../../forge/local/working-copy.ts'
 import { openWorkspace, readClusters, type Workspace } from '../workspace/clusters.ts'
 import type { CommandSpec } from '../command.ts'
 import { assertEngineInstallable, isFirstBundle } from '../workspace/first-bundle.ts'
+import { assertRemovalsProtected } from '../workspace/removals.ts'
 import { findRunnerConfig } from '../workspace/runner-file.ts'
 import { sourceWarningText } from '../workspace/gitops-source.ts'
 import { Problem } from '../../core/base/problem.ts'
@@ -70,6 +71,7 @@ export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: b
     const written = options.check !== true && options.stdout !== true
     for (const spec of written ? rendered.flatMap(({ newEngine }) => newEngine ?? []) : [])
       await assertEngineInstallable(await findRunnerConfig(workspace.copy.root, globals, terminal), spec)
+    if (written) for (const spec of specs) await assertRemovalsProtected(workspace, spec)
     if (written) for (const one of rendered) write(workspace.copy.root, one)
     const changes = rendered.flatMap((one) => one.changes)
     if (options.stdout === true)

@@ -16,9 +16,14 @@ export function createsOnlyNamespaces({ source }: Component): boolean {
   return source.from === 'objects' && source.objects.every(({ kind }) => kind === 'Namespace')
 }
 
+/** Without `IgnoreExtraneous`, Argo CD would report a retained object as out of sync forever. */
+export const ARGOCD_NO_PRUNE = {
+  'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
+  'argocd.argoproj.io/compare-options': 'IgnoreExtraneous',
+}
+
 /**
- * Annotations that stop Flux, Argo CD and Helm (which Fleet uses for everything) from pruning an object. Without
- * `IgnoreExtraneous`, Argo CD would report a retained object as out of sync forever.
+ * Annotations that stop Flux, Argo CD and Helm (which Fleet uses for everything) from pruning an object.
  * @see https://fluxcd.io/flux/components/kustomize/kustomizations/#controlling-the-apply-behavior-of-resources
  * @see https://argo-cd.readthedocs.io/en/stable/user-guide/sync-options/
  * @see https://helm.sh/docs/howto/charts_tips_and_tricks/#tell-helm-not-to-uninstall-a-resource
@@ -27,8 +32,7 @@ const NO_PRUNE = {
   'kustomize.toolkit.fluxcd.io/prune': 'disabled',
   // Otherwise Flux would remove labels that another Kustomization set.
   'kustomize.toolkit.fluxcd.io/ssa': 'IfNotPresent',
-  'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false',
-  'argocd.argoproj.io/compare-options': 'IgnoreExtraneous',
+  ...ARGOCD_NO_PRUNE,
   'helm.sh/resource-policy': 'keep',
 }
 

@@ -54,6 +54,9 @@ export interface Decryptor {
   readonly read: (object: KubeObject, spec: ClusterSpec) => DecryptionStatus | undefined
 }
 
+/** `runs-hooks`: the objects are not deleted, but the chart's delete hooks run, and those may uninstall it. */
+export type RemovalEffect = 'keeps' | 'uninstalls' | 'runs-hooks'
+
 /** The contract that Flux, Argo CD and Fleet implement. All methods are pure. */
 export interface GitopsEngine<Name = EngineName> {
   readonly name: Name
@@ -65,6 +68,11 @@ export interface GitopsEngine<Name = EngineName> {
   credentials(spec: ClusterSpec, keys: EngineKeys): readonly KubeObject[]
   /** The files under `clusters/<name>/gitops/`. */
   render(spec: ClusterSpec, components: readonly Component[]): Bundle
+  /**
+   * What happens to a component when it leaves the bundle.
+   * @param unit - Its Kustomization, Application or `fleet.yaml`, as any release of Slipway may have rendered it.
+   */
+  removalEffect(unit: unknown): RemovalEffect
   /** The objects that hold the engine's sync status. */
   readonly watched: (spec: ClusterSpec) => readonly WatchedObject[]
   /** The objects that hold the status of each engine-owned component. `watched` does not show their failures. */

@@ -1,4 +1,5 @@
 import { componentCharts, componentsOf } from '../../../templates/components/index.ts'
+import { unprotectedRemovals } from '../../blueprint/removals.ts'
 import { canonical } from '../../core/base/canonical.ts'
 import type { DataLoss, ManifestChanges } from '../../core/gitops/manifest-review.ts'
 import { possibleLoss } from './changes.ts'
@@ -6,13 +7,17 @@ import { chartRisk } from '../resolver/charts/chart-values.ts'
 import type { ChartUse } from '../resolver/model.ts'
 import type { Component } from '../../core/model/component.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
-import { ownsBundle } from '../../core/model/bundle.ts'
+import { type Bundle, ownsBundle } from '../../core/model/bundle.ts'
 
-/** What the engine does to components and `charts` entries as soon as a change of the spec is merged. */
+/**
+ * What the engine does to components and `charts` entries as soon as a change of the spec is merged.
+ * @param units - The committed files that decide what happens to the removed components.
+ */
 export function compareComponents(
   before: ClusterSpec | undefined,
   after: ClusterSpec | undefined,
   file: string,
+  units: Bundle,
 ): Pick<ManifestChanges, 'losses' | 'notes'> {
   if (before === undefined || after === undefined || before === after || after.lifecycle === 'destroy')
     return { losses: [], notes: [] }
@@ -22,14 +27,17 @@ export function compareComponents(
   const losses = installed.flatMap((component) =>
     chartLoss(component, remaining.get(component.name), file, Object.hasOwn(before.charts ?? {}, component.name)),
   )
-  // Components with data are rendered with the engine's no-prune settings, so their removal deletes none.
+  // Components with data are rendered with the engine's no-prune settings, which an older bundle may lack.
+  const unprotected = unprotectedRemovals(before, after, units)
   const notes = installed
     .filter(({ name }) => !remaining.has(name))
-    .map(({ name, stateful }) =>
-      stateful
+    .map(({ name, stateful }) => {
+      if (unprotected.includes(name))
+        return `The component \`${name}\` cannot be removed yet: its committed bundle does not stop the engine from uninstalling it. Merge the output of \`slipway render\` first`
+      return stateful
         ? `The component \`${name}\` is removed from the bundle, but keeps running with its data`
-        : `The component \`${name}\` is uninstalled on merge`,
-    )
+        : `The component \`${name}\` is uninstalled on merge`
+    })
   if (canonical(before.mirrors.charts) !== canonical(after.mirrors.charts))
     notes.push('`mirrors.charts` changes: the engine switches to the new chart source on merge, without approval')
   return { losses, notes }

@@ -368,3 +368,44 @@ test.each([false, true])('only a branch of the repository learns what the cluste
   const pull = await propose(h, { [`${APPS}/new.yaml`]: claim('new', 'namespace: media') }, fork)
   expect(pull.comment().includes('manifests.no-namespace')).toBe(fork)
 })
+
+const SNAPSHOTS = `${GITOPS}/components/snapshots.yaml`
+const withSnapshots = withEngine('argocd', withSection('components: { snapshots: {} }'))
+const withoutMark = (h: Harness): Files => edited(h, SNAPSHOTS, /^.*Prune=false.*\n/m, '')
+
+test.each([false, true])('a kept chart whose Application lacks the mark cannot be removed (fork: %s)', async (fork) => {
+  const h = await withClaim({}, withSnapshots)
+  await pushToMain(h, withoutMark(h))
+  const pull = await propose(h, { [SPEC]: withEngine('argocd') }, fork)
+  expect(pull.check()?.state).toBe('failure')
+  expect(pull.comment()).toContain('bundle.unprotected-removal')
+  expect(pull.comment()).not.toContain('keeps running')
+  expect((await h.forge.listFiles(h.forge.repo, h.forge.head('change'), 'clusters/')).has(SNAPSHOTS)).toBe(true)
+})
+
+test('nor can a bundle that catches up with a direct push remove it', async () => {
+  const h = await withClaim({}, withSnapshots)
+  await pushToMain(h, { ...withoutMark(h), [SPEC]: withEngine('argocd') })
+  const pull = await propose(h, { [SNAPSHOTS]: null })
+  expect(pull.check()?.state).toBe('failure')
+  expect(pull.comment()).toContain('bundle.unprotected-removal')
+})
+
+test('a kept chart can be removed once the engine has reached the commit with the mark', async () => {
+  const h = await withClaim({}, withSnapshots)
+  const marked = edited(h, SNAPSHOTS, /$/, '\n')
+  const syncedAt = (commit: string) =>
+    storeFacts(h.app, h.forge.repo, 'lab', {
+      ...noFacts('home'),
+      gitops: { engine: 'argocd', version: '3.4.4', status: { state: 'ready', commit } },
+    })
+  await syncedAt(h.forge.push('main', withoutMark(h)))
+  await pushToMain(h, marked)
+  const pull = await propose(h, { [SPEC]: withEngine('argocd') })
+  expect(pull.check()?.state).toBe('failure')
+  expect(pull.comment()).toContain('has not been seen to apply')
+  await syncedAt(h.forge.head('main'))
+  await pull.say('ada', '/slipway plan')
+  expect(pull.check()?.state).toBe('success')
+  expect(pull.comment()).toContain('keeps running with its data')
+})

@@ -481,6 +481,32 @@ describe('plan', () => {
 })
 
 describe('render', () => {
+  test('removes a kept chart only once the default branch protects its Application', async () => {
+    using repository = await started('--engine', 'argocd')
+    const { folder, git } = repository
+    const application = 'clusters/home/gitops/components/snapshots.yaml'
+    const without = readFileSync(join(folder, CLUSTER), 'utf8')
+    const commit = (): void => void (git('add', '.'), git('commit', '-m', 'Change'))
+    await slipway(folder, ['config', 'set', 'home', 'components.snapshots', '{}'])
+    await slipway(folder, ['render'])
+    const [spec, marked] = [CLUSTER, application].map((path) => readFileSync(join(folder, path), 'utf8'))
+    change(folder, application, /^.*Prune=false.*\n/m, '')
+    commit()
+    // A mark that is only on disk has not reached the engine.
+    writeFileSync(join(folder, application), marked!)
+    writeFileSync(join(folder, CLUSTER), without)
+    expect(await slipway(folder, ['render', '--json'])).toMatchObject({
+      status: 1,
+      out: expect.stringContaining('bundle.unprotected-removal'),
+    })
+    expect(existsSync(join(folder, application))).toBe(true)
+    writeFileSync(join(folder, CLUSTER), spec!)
+    commit()
+    writeFileSync(join(folder, CLUSTER), without)
+    expect(await slipway(folder, ['render'])).toMatchObject({ status: 0 })
+    expect(existsSync(join(folder, application))).toBe(false)
+  })
+
   test('refuses a directory that flux bootstrap manages, as does init', async () => {
     using repository = await started()
     const { folder } = repository
