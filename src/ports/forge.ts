@@ -206,8 +206,11 @@ export interface ForgePublisher {
   upsertComment(repo: RepoRef, number: number, topic: Topic, markdown: string): Promise<PublishedComment>
   /** Adds the app's 👀 reaction to a comment. Adding it again changes nothing. */
   addReaction(repo: RepoRef, number: number, commentId: string): Promise<void>
-  /** One check per name and commit: GitHub check run with annotations; GitLab commit status and discussions on lines. */
-  upsertCheck(repo: RepoRef, number: number | undefined, check: Check): Promise<void>
+  /**
+   * One check per name and commit: GitHub check run with annotations; GitLab commit status and discussions on lines.
+   * @returns The ID of a pipeline that has the check and is about to become the `headPipeline`, if there is one.
+   */
+  upsertCheck(repo: RepoRef, number: number | undefined, check: Check): Promise<string | void>
   /** Creates or updates a cluster's deployment (environment `slipway/<cluster>`) for a commit. */
   deployment(
     repo: RepoRef,

@@ -79,18 +79,36 @@ const MERGE = {
   web_url: 'http://gitlab.test/x',
 }
 
+const NO_FILES = { data: { projects: { nodes: [{ repository: { blobs: { nodes: [] } } }] } } }
+
 test('waits with a check until the merge request knows the new commit', async () => {
   let looks = 0
   answer = ({ pathname }) => {
     if (pathname.endsWith('/merge_requests/3'))
       return Response.json({ ...MERGE, sha: ++looks === 1 ? 'b'.repeat(40) : COMMIT })
+    if (pathname.endsWith('/graphql')) return Response.json(NO_FILES)
     return Response.json(pathname.endsWith('/user') ? { id: 1, username: 'slipway' } : [])
   }
   const check = { name: 'slipway', commit: COMMIT, title: '', summary: '', annotations: [], state: 'success' } as const
   await forge.upsertCheck(repo, 3, check)
-  const [first] = asked.filter((request) => request.startsWith('POST'))
+  const first = asked.find((request) => request.startsWith('POST /api/v4'))
   expect(first).toBe(`POST /api/v4/projects/7/statuses/${COMMIT}`)
   expect(looks).toBe(2)
+})
+
+test.each([
+  ['its own branch', 7, '12'],
+  ['a fork, where it never becomes the head pipeline', 8, undefined],
+])('reports the pipeline that a check creates for a merge request from %s', async (_, project, expected) => {
+  answer = ({ pathname }) => {
+    if (pathname.endsWith('/merge_requests/3'))
+      return Response.json({ ...MERGE, sha: COMMIT, source_project_id: project })
+    if (pathname.endsWith('/graphql')) return Response.json(NO_FILES)
+    if (pathname.includes('/statuses/')) return Response.json({ pipeline_id: 12 })
+    return Response.json(pathname.endsWith('/user') ? { id: 1, username: 'slipway' } : [])
+  }
+  const check = { name: 'slipway', commit: COMMIT, title: '', summary: '', annotations: [], state: 'failure' } as const
+  expect(await forge.upsertCheck(repo, 3, check)).toBe(expected)
 })
 
 test('posts the check to the merged results pipeline', async () => {
@@ -120,6 +138,17 @@ test('explains an inaccessible project in GitLab’s terms', async () => {
   answer = () => Response.json({ message: '404 Project Not Found' }, { status: 404 })
   await expect(forge.repository(repo)).rejects.toMatchObject({
     remedy: expect.stringContaining('member of this project'),
+  })
+})
+
+test('does not take the empty listing of an inaccessible project for missing files', async () => {
+  answer = ({ pathname }) =>
+    pathname.endsWith('/graphql')
+      ? Response.json({ data: { projects: { nodes: [] } } })
+      : Response.json({ message: '404 Project Not Found' }, { status: 404 })
+  expect((await forge.listFiles(repo, COMMIT, '')).size).toBe(0)
+  await expect(forge.readFiles(repo, COMMIT, ['slipway.policy.yaml'])).rejects.toMatchObject({
+    code: 'forge.not-found',
   })
 })
 

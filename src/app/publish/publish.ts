@@ -229,15 +229,18 @@ async function writeChangedParts(
   const passesDeletions = check.state === 'success' && deletions !== undefined
   // The approvals have just changed, and the check is computed again.
   if (passesDeletions && !deletions.approved) return
-  const pipeline = await forge.headPipeline?.(repo, number)
-  await once('check', pipeline === undefined ? check : { check, pipeline }, async () => {
+  const inPipeline = (pipeline: string | undefined): unknown => (pipeline === undefined ? check : { check, pipeline })
+  let created: unknown
+  await once('check', inPipeline(await forge.headPipeline?.(repo, number)), async () => {
     if (passesDeletions) {
       await assertNotWithdrawn(app, pull)
       // After a crash, the earlier failing check must not be taken to be still shown.
       await saveParts()
     }
-    await forge.upsertCheck(repo, number, check)
+    created = await forge.upsertCheck(repo, number, check)
   })
+  // Otherwise the check's own pipeline would be taken for a new one that lacks the check.
+  if (typeof created === 'string') parts['check'] = digest(inPipeline(created))
 }
 
 async function planComment(app: App, pull: PullRequestDocument): Promise<ListingComment | undefined> {

@@ -14,19 +14,21 @@ export async function readPolicy(app: App, info: RepoInfo, commit?: string): Pro
   const forge = forgeOf(app, info)
   const head = commit ?? (await forge.branchHead(info, info.defaultBranch))
   if (head === undefined) return { file: POLICY_FILE, policy: DEFAULT_POLICY, problems: [] }
-  // In a repository that is too large to list, only the two accepted names are checked.
-  const paths = (): Promise<Iterable<string>> =>
-    forge.listFiles(info, head, '').then(
-      (files) => files.keys(),
-      (error: unknown) => {
-        permanentProblem(error)
-        return []
-      },
-    )
+  const paths = (): Promise<Iterable<string>> => listPaths(app, info, head)
   try {
     return await loadPolicy({ paths, read: (files) => forge.readFiles(info, head, files) })
   } catch (error) {
     return { file: POLICY_FILE, problems: [atTop(permanentProblem(error))] }
+  }
+}
+
+/** Empty for a repository that is too large to list, where only the two accepted names are checked. */
+async function listPaths(app: App, info: RepoInfo, commit: string): Promise<Iterable<string>> {
+  try {
+    return (await forgeOf(app, info).listFiles(info, commit, '')).keys()
+  } catch (error) {
+    permanentProblem(error)
+    return []
   }
 }
 
@@ -45,6 +47,8 @@ export async function proposedPolicy(
   current: LoadedPolicy,
 ): Promise<LoadedPolicy | undefined> {
   const { base, head } = commits
+  // The review lists the head anyway, and with that listing cached, finding the policy file costs no request.
+  await listPaths(app, info, head)
   const proposed = await readPolicy(app, info, head)
   if (isSame(proposed, current)) return undefined
   // The difference may come from a later change on the default branch.

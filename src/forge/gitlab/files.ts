@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { Problem } from '../../core/base/problem.ts'
 import { BATCH_FILES, type RepoRef } from '../../ports/forge.ts'
+import type { CommitListings } from '../commit-listings.ts'
 import { type BlobContent, type FileEntry, type FileSource, isRegularFile, textContent } from '../file-reader.ts'
 import { withRetry } from '../forge-problem.ts'
 import { LimitedMap } from '../../core/base/limited-map.ts'
@@ -15,7 +16,7 @@ const Entry = z.object({ path: z.string(), oid: z.string(), mode: z.string(), si
 const Text = z.object({ oid: z.string(), rawTextBlob: z.string().nullable() })
 
 /** Reads files through GraphQL's `blobs`. REST needs a request per file, and its trees have no sizes. */
-export function gitlabFiles(client: GitlabClient): FileSource {
+export function gitlabFiles(client: GitlabClient, listings: CommitListings): FileSource {
   /** `null` if the path is not a regular file. */
   const entries = new LimitedMap<FileEntry | null>(CACHED_PATHS)
 
@@ -48,7 +49,10 @@ export function gitlabFiles(client: GitlabClient): FileSource {
   return {
     async stat(repo, commit, paths) {
       const key = (path: string): string => `${repo.id}/${commit}/${path}`
-      const known = new Map(paths.map((path) => [path, entries.get(key(path))]))
+      const listed = (await listings.peek(repo, commit))?.files
+      // An empty listing proves nothing, because missing access looks the same.
+      const isAbsent = (path: string): boolean => listed !== undefined && listed.size > 0 && !listed.has(path)
+      const known = new Map(paths.map((path) => [path, isAbsent(path) ? null : entries.get(key(path))]))
       const unknown = paths.filter((path) => known.get(path) === undefined)
       const found = unknown.length === 0 ? [] : await blobs(repo, commit, unknown, Entry)
       for (const { path, oid, mode, size } of found)

@@ -4,6 +4,7 @@ import { gitlabFiles } from './files.ts'
 import { gitlabKeys } from './keys.ts'
 import { gitlabPublisher } from './publisher.ts'
 import { gitlabReader } from './reader.ts'
+import { gitlabTrees } from './trees.ts'
 import { gitlabWebhooks } from './webhooks.ts'
 
 export type { GitlabConfig }
@@ -11,7 +12,8 @@ export type { GitlabConfig }
 /** GitLab through Gitbeaker, with a project or group access token. */
 export function gitlabForge(config: GitlabConfig): Forge {
   const client = gitlabClient(config)
-  const files = gitlabFiles(client)
-  const reader = gitlabReader(client, files)
+  const trees = gitlabTrees(client)
+  const files = gitlabFiles(client, trees.listings)
+  const reader = gitlabReader(client, files, trees)
   return { ...reader, ...gitlabPublisher(client, reader, files), ...gitlabKeys(client), ...gitlabWebhooks(client) }
 }

@@ -37,6 +37,8 @@ const Status = z.looseObject({
   target_url: z.string().nullish(),
   pipeline_id: z.int().nullish(),
 })
+/** The pipeline only saves requests, so an unexpected response does not fail the write. */
+const PostedStatus = Status.pick({ pipeline_id: true }).catch({})
 const Deployment = z.looseObject({ id: z.int(), sha: z.string(), status: z.string() })
 interface CommitAction {
   readonly action: 'create' | 'update' | 'delete'
@@ -50,6 +52,8 @@ interface StatusTarget {
   readonly commit: string
   readonly ref?: string
   readonly pipeline?: number
+  /** True if the pipeline that GitLab creates for the status will be the merge request's head pipeline. */
+  readonly becomesHead?: boolean
   /** Where a fork's merge request would show the status. The token may have no access there. */
   readonly inFork?: { readonly project: number; readonly ref: string }
 }
@@ -100,16 +104,17 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
         return { commit: pipeline.sha, ref: pipeline.ref, pipeline: pipeline.id }
       // A fork's head is on no branch of this project. Of external pipelines, its merge request shows only those on
       // the fork's branch (`pipelines_for_merge_request_finder.rb`).
-      const source = merge.source_project_id
-      if (source !== merge.target_project_id) {
+      const project = merge.source_project_id
+      if (project !== merge.target_project_id) {
         const ref =
           pipeline !== null && pipeline !== undefined && pipeline.sha === commit ? pipeline.ref : merge.source_branch
-        const inFork = typeof source === 'number' ? { inFork: { project: source, ref } } : {}
+        const inFork = typeof project === 'number' ? { inFork: { project, ref } } : {}
         return { commit, ref: `refs/merge-requests/${number}/head`, ...inFork }
       }
       const waitMs = PIPELINE_WAITS_MS[attempt]
-      const pipelineExpected = merge.sha !== commit || (await reader.listFiles(repo, commit, CI_FILE)).size > 0
-      if (waitMs === undefined || !pipelineExpected) return { commit, ref: merge.source_branch }
+      const pipelineExpected = merge.sha !== commit || (await source.stat(repo, commit, [CI_FILE])).length > 0
+      if (waitMs === undefined || !pipelineExpected)
+        return { commit, ref: merge.source_branch, becomesHead: merge.sha === commit }
       await new Promise((resolve) => setTimeout(resolve, waitMs))
     }
   }
@@ -127,7 +132,8 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
     return merge.parent_ids?.includes(commit) === true
   }
 
-  async function setStatus(project: number, target: StatusTarget, check: Check): Promise<void> {
+  /** @returns The pipeline that has the status, if GitLab names it. */
+  async function setStatus(project: number, target: StatusTarget, check: Check): Promise<number | undefined> {
     const state = CHECK_STATES[check.state]
     const description = check.title.slice(0, DESCRIPTION_LIMIT)
     const ref = target.ref === undefined ? {} : { ref: target.ref }
@@ -146,7 +152,7 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
       (current.target_url ?? undefined) !== check.detailsUrl
     ) {
       try {
-        await client.request('setting a commit status', z.unknown(), () =>
+        const posted = await client.request('setting a commit status', PostedStatus, () =>
           api.Commits.editStatus(project, target.commit, state, {
             name: check.name,
             description,
@@ -154,11 +160,13 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
             ...(check.detailsUrl === undefined ? {} : { targetUrl: check.detailsUrl }),
           }),
         )
+        return posted.pipeline_id ?? undefined
       } catch (error) {
         // GitLab rejects a transition to the current state.
         if (!isProblem(error, 'forge.refused') || !/cannot transition/i.test((error as Problem).what)) throw error
       }
     }
+    return current?.pipeline_id ?? undefined
   }
 
   return {
@@ -190,7 +198,7 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
     async upsertCheck(repo, number, check) {
       const target: StatusTarget =
         number === undefined ? { commit: check.commit } : await findStatusTarget(repo, number, check.commit)
-      await setStatus(id(repo), target, check)
+      const pipeline = await setStatus(id(repo), target, check)
       if (target.inFork !== undefined)
         await setStatus(target.inFork.project, { commit: target.commit, ref: target.inFork.ref }, check).catch(
           (error: unknown) => {
@@ -200,6 +208,7 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
           },
         )
       if (number !== undefined) await syncAnnotations(client, repo, number, check.annotations)
+      return target.becomesHead === true ? pipeline?.toString() : undefined
     },
 
     async deployment(repo, { environment, commit, branch, state }) {

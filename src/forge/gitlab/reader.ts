@@ -11,24 +11,22 @@ import type {
 } from '../../ports/forge.ts'
 import { withRetry } from '../forge-problem.ts'
 import { changedPaths } from '../changed-paths.ts'
-import { CommitListings, executablesOf, filesBelow, type TreeEntry } from '../commit-listings.ts'
+import { executablesOf, filesBelow } from '../commit-listings.ts'
 import { stableSince } from '../conditional-requests.ts'
-import { fileReader, type FileSource, isRegularFile } from '../file-reader.ts'
+import { fileReader, type FileSource } from '../file-reader.ts'
 import { LimitedCache } from '../limited-cache.ts'
 import { ALL_PAGES, complete, unlessMissing, type GitlabClient } from './client.ts'
+import type { GitlabTrees } from './trees.ts'
 
 /** The published host keys of gitlab.com. RSA is omitted, because every current client supports one of these. */
 const GITLAB_COM_KEYS = [
   'gitlab.com ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAfuCHKVTjquxvt6CM6tdG4SLp1Btn/nOeHHE5UOzRdf',
   'gitlab.com ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBFSMqzJeV9rUzU4kWitGjeR4PWSa29SPqJ1fVkhtj3Hw9xjLVXVYrU9QlYWrOLXBpQ6KWjbjTDTdDkoohFzgbEY=',
 ]
-/** Paths in all cached directory listings together. */
-const CACHED_PATHS = 100_000
+/** Cached merge bases, which never change for two commits. */
+const CACHED_MERGE_BASES = 500
 /** A comparison may be truncated at this many files, GitLab's lowest diff limit. */
 const COMPARED_FILES = 1_000
-/** A listing that fills all these pages may be incomplete, so it is rejected. */
-const MAX_PAGES = 100
-const PER_PAGE = 100
 /** GitLab moves a merge request's `updated_at` for a new note at most once a minute. */
 const TOUCH_INTERVAL_MS = 60_000
 
@@ -40,7 +38,6 @@ const Project = z.looseObject({
   ssh_url_to_repo: z.string(),
 })
 const Branch = z.looseObject({ commit: z.looseObject({ id: z.string() }) })
-const Tree = z.array(z.looseObject({ path: z.string(), type: z.string(), mode: z.string(), id: z.string() }))
 const Commit = z.looseObject({ id: z.string() })
 const WholeCommit = z.looseObject({
   parent_ids: z.array(z.string()),
@@ -86,52 +83,16 @@ const Users = z.array(z.looseObject({ id: z.int(), username: z.string(), state: 
 const User = z.looseObject({ bot: z.boolean().nullish() })
 const Member = z.looseObject({ access_level: z.int() })
 
-export function gitlabReader(client: GitlabClient, source: FileSource): ForgeReader & ForgeHistory {
+export function gitlabReader(
+  client: GitlabClient,
+  source: FileSource,
+  { listings, listDirectory }: GitlabTrees,
+): ForgeReader & ForgeHistory {
   const { api } = client
-  const directories = new LimitedCache<ReadonlyMap<string, string>>(CACHED_PATHS, ({ size }) => size)
+  const mergeBases = new LimitedCache<string>(CACHED_MERGE_BASES)
   const read = <T>(operation: string, schema: z.ZodType<T>, request: () => Promise<unknown>): Promise<T> =>
     withRetry(() => client.request(operation, schema, request))
   const id = (repo: RepoRef): number => Number(repo.id)
-
-  async function fetchTree(
-    repo: RepoRef,
-    commit: string,
-    prefix: string,
-    recursive: boolean,
-  ): Promise<readonly TreeEntry[]> {
-    const listed = await unlessMissing(
-      read('listing files', Tree, () =>
-        api.Repositories.allRepositoryTrees(id(repo), {
-          ref: commit,
-          path: prefix,
-          recursive,
-          perPage: PER_PAGE,
-          pagination: 'keyset',
-          maxPages: MAX_PAGES,
-        }),
-      ),
-    )
-    if ((listed?.length ?? 0) >= MAX_PAGES * PER_PAGE)
-      throw new Problem({
-        code: 'forge.tree-too-large',
-        what: `${prefix === '' ? 'the repository' : `${prefix}/`} has ${MAX_PAGES * PER_PAGE} or more files and directories, too many to list`,
-        remedy:
-          prefix === ''
-            ? 'Move files that are unrelated to clusters to another repository.'
-            : `Keep fewer files in ${prefix}/.`,
-        retry: 'never',
-      })
-    return (listed ?? []).map((entry) => ({ path: entry.path, mode: entry.mode, id: entry.id }))
-  }
-  const listDirectory = (repo: RepoRef, commit: string, prefix: string): Promise<ReadonlyMap<string, string>> =>
-    directories.get(`${repo.id}/${commit}/${prefix}`, async () => {
-      const files = (await fetchTree(repo, commit, prefix, prefix !== '')).filter(({ mode }) => isRegularFile(mode))
-      return new Map(files.map((entry) => [entry.path, entry.id]))
-    })
-  const listings = new CommitListings({
-    all: (repo, commit) => fetchTree(repo, commit, '', true),
-    children: (repo, commit, directory) => fetchTree(repo, commit, directory?.path ?? '', false),
-  })
 
   const reader: ForgeReader & ForgeHistory = {
     name: 'gitlab',
@@ -172,7 +133,9 @@ export function gitlabReader(client: GitlabClient, source: FileSource): ForgeRea
     ...fileReader(source),
     async mergeBase(repo, a, b) {
       try {
-        return (await read('comparing commits', Commit, () => api.Repositories.mergeBase(id(repo), [a, b]))).id
+        return await mergeBases.get(`${repo.id}/${a}...${b}`, async () => {
+          return (await read('comparing commits', Commit, () => api.Repositories.mergeBase(id(repo), [a, b]))).id
+        })
       } catch (error) {
         // GitLab prunes a commit some weeks after a force push, and then responds with 400.
         if (isProblem(error, 'forge.not-found') || /could not find ref/i.test(String(error))) return undefined

@@ -29,6 +29,25 @@ test.each(['its webhook', 'the catch-up'])('posts the check to a new head pipeli
   expect(h.forge.writes).toHaveLength(writes)
 })
 
+test('does not post the check again to the pipeline that it created, but does to the next one', async () => {
+  let pipeline: string | undefined
+  const postedTo: string[] = []
+  const forge = fakeForge('gitlab')
+  forge.headPipeline = async () => pipeline
+  forge.upsertCheck = async () => {
+    const created = pipeline === undefined ? 'own' : undefined
+    pipeline ??= 'own'
+    postedTo.push(pipeline)
+    return created
+  }
+  const h = await harness({ forge })
+  const number = await openAndPlan(h, { spec: 'kind: Clister\n' })
+  await h.hint({ kind: 'pull-changed', number })
+  pipeline = 'ci'
+  await h.hint({ kind: 'pull-changed', number })
+  expect(postedTo).toEqual(['own', 'ci'])
+})
+
 test('posts an unchanged check on every plan command', async () => {
   const { h, number, check } = await failingMergeRequest()
   for (let round = 0; round < 2; round += 1) {
