@@ -32,7 +32,11 @@ export async function startForge(kind: ForgeKind, files: Files, cleanup: AsyncDi
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   cleanup.defer(() => void child.kill('SIGTERM'))
-  const sim = await remoteForge(await controlUrl(child.stdout))
+  return withRepository(await remoteForge(await controlUrl(child.stdout)), files)
+}
+
+/** Creates the repository and its author. */
+export async function withRepository(sim: SimForge, files: Files): Promise<SimForge> {
   await sim.createUser(AUTHOR)
   await sim.createRepo(REPOSITORY, files)
   await sim.grant(REPOSITORY, AUTHOR, 'admin')
@@ -68,7 +72,14 @@ export async function startApp(sim: SimForge, cleanup: AsyncDisposableStack): Pr
   const queue = taskQueue({ ...tasks, now })
   const app: App = { ...built.app, clock, store: { ...built.app.store, now }, scheduler: queue }
   const handler = buildHandler(app)
-  const server = listen({ fetch: (request) => handler.fetch(request), hostname: '127.0.0.1', port: 0 })
+  // Webhooks wait until no task is due. Otherwise the machine's speed would decide which tasks are merged into one run.
+  const webhooks: Request[] = []
+  const hold = async (request: Request): Promise<Response> => {
+    const { url, headers } = request
+    webhooks.push(new Request(url, { method: 'POST', headers, body: await request.arrayBuffer() }))
+    return new Response(null, { status: 202 })
+  }
+  const server = listen({ fetch: hold, overrideGlobalObjects: false, hostname: '127.0.0.1', port: 0 })
   cleanup.defer(() => new Promise((resolve) => server.close(() => resolve())))
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
@@ -78,11 +89,21 @@ export async function startApp(sim: SimForge, cleanup: AsyncDisposableStack): Pr
     for (;;) {
       await sim.webhooksSettled()
       if (errors.length > 0) throw new Error(`the app failed: ${errors.join('; ')}`)
-      const waitMs = Date.parse((await queue.nextDue()) ?? '') - clock.now()
-      if (!(waitMs <= SETTLE_MS)) return
-      skip(waitMs)
-      await queue.runDue((run) => runTask(app, run), 100)
+      for (const webhook of webhooks.splice(0)) {
+        const { ok, status } = await handler.fetch(webhook)
+        if (!ok) throw new Error(`the app responded to a webhook with ${status}`)
+      }
+      if (!(await isTaskDue())) return
+      do await queue.runDue((run) => runTask(app, run), 100)
+      while (await isTaskDue())
     }
+  }
+
+  /** Skips a short pause before the next task. */
+  async function isTaskDue(): Promise<boolean> {
+    const waitMs = Date.parse((await queue.nextDue()) ?? '') - clock.now()
+    if (waitMs <= SETTLE_MS) skip(waitMs)
+    return waitMs <= SETTLE_MS
   }
   return { app, settle, skip }
 }

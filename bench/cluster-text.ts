@@ -1,11 +1,16 @@
 /** Machines per name range; a spec allows up to 256. */
 const RANGE = 250
 
-/** The spec of a Proxmox cluster with this many machines, one of which is the control plane. */
-export function clusterText(nodes: number): string {
+/**
+ * The spec of a Proxmox cluster with this many machines, one of which is the control plane.
+ * @param variant - From 0 to 90. Specs of different variants share no address and no VM ID.
+ */
+export function clusterText(nodes: number, variant = 0): string {
+  const network = `10.${4 + variant}`
+  const idOffset = variant * 10_000
   const ranges = Array.from({ length: Math.ceil((nodes - 1) / RANGE) }, (_, i) => {
     const count = Math.min(RANGE, nodes - 1 - i * RANGE)
-    return `    - { name: 'w${i}-{1..${count}}', role: worker, provider: pve, node: pve1, id: ${1000 + i * RANGE}.., address: 10.4.${i + 1}.1../16, cores: 4, memory: 8GiB, disk: 60GiB }`
+    return `    - { name: 'w${i}-{1..${count}}', role: worker, provider: pve, node: pve1, id: ${idOffset + 1000 + i * RANGE}.., address: ${network}.${i + 1}.1../16, cores: 4, memory: 8GiB, disk: 60GiB }`
   })
   return `apiVersion: slipway.dev/v1alpha1
 kind: Cluster
@@ -17,9 +22,9 @@ spec:
     services: 10.96.0.0/16
     cni: { kind: flannel }
   providers:
-    pve: { kind: proxmox, connection: lab, image: debian-13, storage: local-lvm, bridge: vmbr0, gateway: 10.4.0.1 }
+    pve: { kind: proxmox, connection: lab, image: debian-13, storage: local-lvm, bridge: vmbr0, gateway: ${network}.0.1 }
   machines:
-    - { name: cp-1, role: control-plane, provider: pve, node: pve1, id: 400, address: 10.4.0.11/16, cores: 4, memory: 8GiB, disk: 40GiB }
+    - { name: cp-1, role: control-plane, provider: pve, node: pve1, id: ${idOffset + 400}, address: ${network}.0.11/16, cores: 4, memory: 8GiB, disk: 40GiB }
 ${ranges.join('\n')}
   gitops: { engine: flux }
 `

@@ -1,7 +1,4 @@
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import * as z from 'zod'
 import { goal, percentile } from './measure.ts'
 import { measurePlan } from './plan.ts'
 import { FILES, findSops, GOAL_RATIO, measureSecrets } from './secrets.ts'
@@ -9,10 +6,6 @@ import { FILES, findSops, GOAL_RATIO, measureSecrets } from './secrets.ts'
 /** Goal for the app's CPU time from webhook to comment: 95th percentile, ten nodes. */
 const GOAL_MS = 150
 const SIZES = [10, 100, 1_000] as const
-
-/** Maximum forge requests per pull request. Exceeding it fails the benchmark, so an increase is always deliberate. */
-const Budget = z.strictObject({ reads: z.int(), writes: z.int() })
-const Budgets = z.strictObject({ github: Budget, gitlab: Budget })
 
 /** Each name is a flag. Without one, all benchmarks run. The simulators and the app are loaded only when needed. */
 const BENCHMARKS = {
@@ -36,7 +29,6 @@ const APP_BENCHMARKS = new Set(['comment', 'review', 'idle', 'poll', 'events', '
 
 const flags = [...Object.keys(BENCHMARKS), 'app', 'requests']
 const { values } = parseArgs({ options: Object.fromEntries(flags.map((name) => [name, { type: 'boolean' as const }])) })
-const budgets = Budgets.parse(JSON.parse(readFileSync(join(import.meta.dirname, 'budget.json'), 'utf8')))
 
 const all = Object.entries(BENCHMARKS)
 const selected = all.filter(([name]) => values[name] || (values['app'] && APP_BENCHMARKS.has(name)))
@@ -54,20 +46,23 @@ function benchPlanning(): void {
 }
 
 async function benchComment(): Promise<void> {
-  const { measureWebhook } = await import('./webhook.ts')
+  const { FORGES, startForge } = await import('./app-on-forge.ts')
+  const { INITIAL_FILES, measureWebhook, REQUEST_BUDGET } = await import('./webhook.ts')
   console.log('webhook → comment, check and bundle commit, 10 nodes')
-  for (const forge of ['github', 'gitlab'] as const) {
-    const { computeMs, wallMs, reads, writes, requests } = await measureWebhook(forge)
+  for (const forge of FORGES) {
+    await using cleanup = new AsyncDisposableStack()
+    const sim = await startForge(forge, INITIAL_FILES, cleanup)
+    const { computeMs, wallMs, reads, writes, requests } = await measureWebhook(sim, { warmUp: 8, rounds: 30 })
     const p95 = percentile(computeMs, 0.95)
     console.log(
       `  ${forge}: CPU time p50 ${percentile(computeMs, 0.5).toFixed(0)} ms, p95 ${p95.toFixed(0)} ms ${goal(`at most ${GOAL_MS}`, p95 <= GOAL_MS)}; wall time p95 ${percentile(wallMs, 0.95).toFixed(0)} ms`,
     )
-    const budget = budgets[forge]
+    const budget = REQUEST_BUDGET[forge]
     console.log(`    ${reads} reads (budget ${budget.reads}), ${writes} writes (budget ${budget.writes})`)
     if (values['requests']) for (const [name, count] of requests) console.log(`      ${count} × ${name}`)
     if (reads > budget.reads || writes > budget.writes) {
       console.log(
-        `    ✖ more requests than bench/budget.json allows; \`npm run bench -- --comment --requests\` lists them`,
+        `    ✖ more requests than the budget in bench/webhook.ts allows; \`npm run bench -- --comment --requests\` lists them`,
       )
       process.exitCode = 1
     }

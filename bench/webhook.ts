@@ -1,10 +1,17 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { AUTHOR, type ForgeKind, REPOSITORY, startApp, startForge } from './app-on-forge.ts'
+import type { SimForge } from '../sim/forge.ts'
+import { AUTHOR, type ForgeKind, REPOSITORY, startApp } from './app-on-forge.ts'
 import { clusterText } from './cluster-text.ts'
 
-/** Measured pull requests, after the warm-up. */
-const ROUNDS = 30
-const WARM_UP = 8
+/** The forge requests of one pull request. README.md explains each one; update it together with these numbers. */
+export const REQUEST_BUDGET: Readonly<Record<ForgeKind, { readonly reads: number; readonly writes: number }>> = {
+  github: { reads: 17, writes: 6 },
+  gitlab: { reads: 21, writes: 3 },
+}
+
+/** The repository before the first pull request. */
+export const INITIAL_FILES = { 'README.md': '# lab\n' }
+
 /** Nodes in the cluster that each pull request adds. */
 const NODES = 10
 
@@ -22,18 +29,22 @@ export interface WebhookFigures {
 
 /**
  * Measures a pull request that adds a cluster, from its webhook to the comment, check and bundle commit, including that
- * commit's own webhook. The forge runs in a separate process, so the CPU time is the app's alone.
+ * commit's own webhook. The CPU time is the app's alone if the forge runs in a separate process.
+ * @param sim - Has a repository with {@link INITIAL_FILES}.
  */
-export async function measureWebhook(kind: ForgeKind): Promise<WebhookFigures> {
+export async function measureWebhook(
+  sim: SimForge,
+  { warmUp, rounds }: { readonly warmUp: number; readonly rounds: number },
+): Promise<WebhookFigures> {
   await using cleanup = new AsyncDisposableStack()
-  const sim = await startForge(kind, { 'README.md': '# lab\n' }, cleanup)
   const running = await startApp(sim, cleanup)
   const computeMs: number[] = []
   const wallMs: number[] = []
   let [reads, writes] = [0, 0]
   let requests = new Map<string, number>()
-  for (let round = 0; round < WARM_UP + ROUNDS; round += 1) {
-    const files = { 'clusters/home/cluster.yaml': clusterText(NODES) }
+  for (let round = 0; round < warmUp + rounds; round += 1) {
+    // Pull requests that claim the same address or VM ID would replan each other.
+    const files = { 'clusters/home/cluster.yaml': clusterText(NODES, round) }
     const counted = countRequests(sim.apiUrl)
     const [cpu, start] = [process.cpuUsage(), performance.now()]
     const { number } = await sim.openPullRequest(REPOSITORY, {
@@ -49,7 +60,7 @@ export async function measureWebhook(kind: ForgeKind): Promise<WebhookFigures> {
     const comments = await sim.comments(REPOSITORY, number)
     if (!comments.some(({ body }) => body.includes('a new cluster of 10 machines')))
       throw new Error(`pull request ${number} has no plan comment`)
-    if (round < WARM_UP) continue
+    if (round < warmUp) continue
     computeMs.push((user + system) / 1000)
     wallMs.push(wall)
     const of = (read: boolean): number =>
