@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { SlowFirstSequencer } from './test/support/slow-first.ts'
+import { ALL, WIDE_FILES } from './test/support/wide-run.ts'
 
 // Workers and the commands that tests start share Node's compile cache.
 process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, 'node_modules', '.cache', 'compiled')
@@ -39,7 +40,14 @@ export default defineConfig({
           exclude: ['test/integration/**', 'test/real/**'],
         },
       },
-      { test: { ...simulated, name: 'integration', include: ['test/integration/**/*.test.ts'] } },
+      {
+        test: {
+          ...simulated,
+          name: 'integration',
+          include: ['test/integration/**/*.test.ts'],
+          exclude: ALL ? [] : WIDE_FILES,
+        },
+      },
       { test: { ...simulated, name: 'picture', include: ['test/integration/gitea/readme-picture.ts'] } },
       {
         test: {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { FILE, REPOSITORY, siteWithApp, type StartApp } from '../e2e/environment.ts'
-import { selectForges } from './breadth.ts'
+import { selectForges } from '../support/breadth.ts'
 
 /**
  * Defines the tests that every way of running the app must pass: a pull request gets a plan comment, its merge queues a job,

@@ -18,10 +18,13 @@ import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
 import { encryptFile } from '../../src/secrets/sops/index.ts'
 import { REPOSITORY } from '../e2e/environment.ts'
 import { exampleDocument, type ExampleOptions, exampleSite, type ExampleSite, exampleSpec } from './example-site.ts'
+import { wideTest } from '../support/breadth.ts'
 
 interface Story extends ExampleOptions {
   /** The engines that the example allows. The story runs with `engine`, or the example's own. */
   readonly engines: readonly EngineName[]
+  /** The gate builds this example. It validates, plans and renders all of them. */
+  readonly isSampled?: boolean
   readonly beforeMerge?: (site: ExampleSite, pull: SimPullRequest) => Promise<void>
   /** Checks what is special about the finished cluster. */
   check(site: ExampleSite, pull: SimPullRequest): Promise<void>
@@ -130,6 +133,7 @@ const STORIES: readonly Story[] = [
     engines: ['flux', 'argocd', 'fleet'],
     host: () => ({ os: 'debian-13' }),
     inspectsHosts: true,
+    isSampled: true,
     async prepare({ world: { hosts } }) {
       await hosts.runAsRoot(
         'gpu-a',
@@ -156,6 +160,7 @@ const STORIES: readonly Story[] = [
     name: 'd-k3s-tailnet',
     engine,
     engines: [engine],
+    isSampled: engine === 'flux',
     host: () => ({ os: 'ubuntu-24.04', tailscale: true }),
     // The workstations are already in the tailnet.
     prepare({ world: { hosts } }, { machines }) {
@@ -179,7 +184,8 @@ describe.each(STORIES)('example $name', (story) => {
     for (const { name } of built.components.filter(({ owner }) => owner === 'engine')) expect(rendered).toContain(name)
   })
 
-  test('goes from a pull request to a finished run, with no steps left', async () => {
+  const build = story.isSampled ? test : wideTest
+  build('goes from a pull request to a finished run, with no steps left', async () => {
     await using site = await exampleSite(story)
     site.startRunner()
     // The app learns of the switch from the runner's first poll.

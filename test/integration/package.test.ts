@@ -25,6 +25,7 @@ import { appEnvironment } from '../support/app-environment.ts'
 import { freePort } from '../support/free-port.ts'
 import { slipway, temporaryRepository } from '../unit/cli/console.ts'
 import { installFromTarball, run, snapshotRepository, userEnvironment } from '../support/installed-package.ts'
+import { selectForges, wideDescribe } from '../support/breadth.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const MAX_INSTALLED_BYTES = 40_000_000
@@ -198,7 +199,7 @@ describe('the installed tarball', () => {
   })
 
   // The tour also kills the runner with SIGKILL, so its successor starts only if no orphan holds the lock.
-  test.each(['github', 'gitlab'] as const)('runs the tour as app and runner on %s', async (forge) => {
+  test.each(selectForges('gitlab'))('runs the tour as app and runner on %s', async (forge) => {
     const folder = subdirectory(forge)
     const site = await startEnvironment({ forge, folder, port: await freePort(), command }, ROOT, initialFiles)
     let transcript = ''
@@ -214,7 +215,8 @@ describe('the installed tarball', () => {
   })
 })
 
-describe('a git URL', () => {
+// npm installs and builds the whole checkout for each of these.
+wideDescribe('a git URL', () => {
   const url = `git+file://${checkout}`
 
   test("installs into an empty project and leaves the project's Node alone", async () => {

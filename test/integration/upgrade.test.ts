@@ -10,12 +10,17 @@ import { type Plan, PLANNER } from '../../src/core/model/plan.ts'
 import { newAgeKey } from '../../src/secrets/age.ts'
 import { sqliteStore } from '../../src/store/sqlite.ts'
 import { machineStates } from '../e2e/impact.ts'
+import { selectCases } from '../support/breadth.ts'
 import { CURRENT, type SlipwayProcess, unpackRelease } from './release.ts'
 import { REPOSITORY, type UpgradeSite, upgradeSite } from './upgrade-site.ts'
 
-/** The releases that wrote format versions 1 to 3. The first logs the app's note at every poll, the others once. */
+/**
+ * The releases that wrote format versions 1 to 4. The oldest logs the app's note at every poll, the others once. The
+ * sample is the first two rows: the oldest release and the newest.
+ */
 const UPGRADES = [
   { commit: '66f5c2e', planner: 1, notes: 2, distribution: 'kubeadm' },
+  { commit: 'b2695ca4', planner: 4, notes: 1, distribution: 'kubeadm' },
   { commit: '66f5c2e', planner: 1, notes: 2, distribution: 'k3s' },
   { commit: 'e9648db2', planner: 2, notes: 1, distribution: 'kubeadm' },
   { commit: '992d0d0c', planner: 3, notes: 1, distribution: 'kubeadm' },
@@ -47,7 +52,7 @@ ${[machine('cp-1', 'control-plane', 1), ...workers.map((name, index) => machine(
 `
 
 // The tests of one group are the consecutive stages of one upgrade.
-describe.each(UPGRADES)(
+describe.each(selectCases(UPGRADES, 2))(
   'upgrading from $commit with a $distribution cluster',
   ({ commit, planner, notes, distribution }) => {
     const OLD = unpackRelease(commit)

@@ -8,12 +8,12 @@ import { stepTimings } from './step-timings.ts'
 import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 import { skipWithout } from './prerequisites.ts'
+import { ALL } from '../support/wide-run.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
 
 const missingVolumes = missingForCi(localPath)
 
-const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 const EXPECTED_COMMENT = 'test/golden/real/first-cluster.md'
 const POLICY = `apiVersion: slipway.dev/v1alpha1
 kind: Policy

@@ -11,6 +11,7 @@ import { deployWorkload, watchAvailability } from './workload.ts'
 import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 import { skipWithout } from './prerequisites.ts'
+import { ALL } from '../support/wide-run.ts'
 
 const TO = '1.36.3'
 const OLDER = '1.35.4'
@@ -19,7 +20,7 @@ const missingOlder = missingForCi(kubernetes(OLDER))
 /** The initial version: the older minor, if its artifacts are available. */
 const FROM = missingOlder === undefined ? OLDER : TO
 /** Without workers, pods run on the control planes, as in a small homelab. */
-const WORKERS = process.env['SLIPWAY_SWEEP'] === 'all' ? 2 : 0
+const WORKERS = ALL ? 2 : 0
 const PLANES = ['cp-1', 'cp-2', 'cp-3']
 const NODES = [...PLANES, ...['w-1', 'w-2'].slice(0, WORKERS)]
 /** The longest that an API client may wait while one of three control planes restarts or disappears, in seconds. */

@@ -5,9 +5,9 @@ import { faultName, watchFor, type Fault } from './faults.ts'
 import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 import { skipWithout } from './prerequisites.ts'
+import { ALL } from '../support/wide-run.ts'
 
 const missing = missingForLab() ?? missingForArtifacts()
-const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 const SEED = Number(process.env['SLIPWAY_SEED'] ?? 20)
 /** The number of faults per cluster. More faults at different steps cost little. */
 const AT_ONCE = 5

@@ -14,6 +14,7 @@ import { deployWorkload, watchAvailability } from './workload.ts'
 import { FILE, REPOSITORY, realEnvironment, type RealEnvironment } from './environment.ts'
 import { allTraffic, traffic } from './traffic.ts'
 import { skipWithout } from './prerequisites.ts'
+import { ALL } from '../support/wide-run.ts'
 
 const OLDER = '1.35.4'
 const TO = '1.36.3'
@@ -38,8 +39,6 @@ openssl req -new -key $pem -subj /O=system:nodes/CN=system:node:cp-1 2>/dev/null
 openssl pkey -in $pem >> /run/ended
 cat /run/ended > $pem
 sync`
-
-const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 
 /** The tests share one aging cluster, and each continues where the previous one ended. */
 describe('long-term operation of a cluster, following the guides', skipWithout(missing), () => {

@@ -30,12 +30,12 @@ import { caller } from '../unit/sim/proxmox-call.ts'
 import { ARTIFACT_CACHE } from './artifact-cache.ts'
 import { builtSpec } from '../../src/core/spec/built-spec.ts'
 import { skipWithout } from './prerequisites.ts'
+import { ALL } from '../support/wide-run.ts'
 
 const missing = missingForLab() ?? missingForVirtualMachines()
 /** The timeout for one emulated boot, which takes 30 s on an idle machine and ten times that on a busy one. */
 const BOOT_MS = 15 * 60_000
 const POLL_MS = 1_000
-const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
 const SCRIPT_MS = 120_000
 const REPOSITORY = {
   sshUrl: 'ssh://git@git.example/jane/homelab.git',

@@ -3,9 +3,12 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** Path prefixes of the files that build simulated clusters or install packages, roughly the slowest first. */
 export const SLOW_FILES = [
-  'test/integration/sweeps/runner-crash.test.ts',
-  'test/integration/upgrade.test.ts',
   'test/integration/package.test.ts',
+  'test/integration/upgrade.test.ts',
+  'test/integration/programs/dumps.test.ts',
+  'test/integration/runner/distributions/kubeadm/rejoin.test.ts',
+  'test/integration/root/ssh-server.test.ts',
+  'test/integration/sweeps/runner-crash.test.ts',
   'test/integration/examples.test.ts',
   'test/integration/sweeps/',
   'test/integration/recover-release.test.ts',

@@ -9,6 +9,7 @@ import { type E2eEnvironment, e2eEnvironment, FILE } from '../../e2e/environment
 import { exampleSite } from '../example-site.ts'
 import { program } from '../programs/program.ts'
 import { runningCluster } from './running-cluster.ts'
+import { wideTest } from '../../support/breadth.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/slipway.js')
 const PATIENT = { timeout: 60_000, interval: 200 }
@@ -211,7 +212,7 @@ test('status --watch restores the terminal after Ctrl-C', async () => {
   await expect.poll(screen, PATIENT).toMatch(/^earlier output\nexit 0\nmodes restored\n+$/)
 })
 
-test('doctor checks the tailnet and the GPUs of a K3s cluster', async () => {
+wideTest('doctor checks the tailnet and the GPUs of a K3s cluster', async () => {
   await using k3s = await exampleSite({
     name: 'd-k3s-tailnet',
     host: () => ({ os: 'ubuntu-24.04', tailscale: true }),

@@ -4,7 +4,7 @@ import { fileBackups, fileStream } from '../../../runner/state/backup-directory.
 import { keys, type FactsDocument } from '../../../src/app/state/documents.ts'
 import { newAgeKey } from '../../../src/secrets/age.ts'
 import { FILE, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
-import { selectForges } from '../breadth.ts'
+import { selectForges } from '../../support/breadth.ts'
 
 describe.each(selectForges('github'))('cluster backups on %s', (forge) => {
   let site: E2eEnvironment

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { type FactsDocument, keys } from '../../../src/app/state/documents.ts'
 import { FILE, REPOSITORY, e2eEnvironment } from '../../e2e/environment.ts'
-import { selectCases } from '../breadth.ts'
+import { selectCases, wideTest } from '../../support/breadth.ts'
 
 /** The starter spec with Cilium and the other features under test. */
 const withCilium = (spec: string): string =>
@@ -44,7 +44,7 @@ const SITES = [
   ['argocd', 'github'],
   ['fleet', 'gitlab'],
 ] as const
-describe.each(selectCases(SITES, 2))('a cluster with %s on %s', (engine, forge) => {
+describe.each(selectCases(SITES, 1))('a cluster with %s on %s', (engine, forge) => {
   test('is created by the merge, with no steps left', async () => {
     await using site = await e2eEnvironment({ engine, forge })
     const { object, name, change, ciliumConfig, definition } = LEADING[engine]
@@ -95,7 +95,7 @@ test('a cluster without an engine is created without a deploy key', async () => 
   expect(await site.stepsLeft(spec)).toEqual([])
 })
 
-test('Argo CD gets its project, interval and values, and syncs the Secrets separately', async () => {
+wideTest('Argo CD gets its project, interval and values, and syncs the Secrets separately', async () => {
   await using site = await e2eEnvironment({ engine: 'argocd', forge: 'github' })
   const values = "{ ConfigMap/argocd-cm: { data: { admin.enabled: 'false' } } }"
   const spec = withCilium(site.spec).replace(

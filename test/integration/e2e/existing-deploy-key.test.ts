@@ -16,8 +16,9 @@ import { sameSshKey, sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import { e2eEnvironment, FILE, REPOSITORY } from '../../e2e/environment.ts'
 import { acceleratedClock } from '../../support/fast-clock.ts'
 import { bootstrapKey, gitRepository, importedFlux, refused, runningCluster, secret } from '../../support/own-flux.ts'
+import { selectForges } from '../../support/breadth.ts'
 
-test.each(['github', 'gitlab'] as const)("replaces the deploy key of the user's Flux on %s", async (forge) => {
+test.each(selectForges('github'))("replaces the deploy key of the user's Flux on %s", async (forge) => {
   await using site = await importedFlux({ forge })
   const objects = () =>
     Promise.all(

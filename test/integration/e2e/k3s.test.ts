@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { SimPullRequest } from '../../../sim/forge.ts'
 import { kindsCoveredBy } from '../../e2e/step-coverage.ts'
 import { FILE, REPOSITORY, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
-import { selectForges } from '../breadth.ts'
+import { selectForges } from '../../support/breadth.ts'
 
 const OLD = '1.35.7+k3s1'
 const NEW = '1.36.4+k3s1'

@@ -2,12 +2,13 @@ import { expect, test } from 'vitest'
 import { keys, type RotationDocument } from '../../../src/app/state/documents.ts'
 import { updateDocument } from '../../../src/app/state/update-document.ts'
 import { FILE, REPOSITORY, e2eEnvironment } from '../../e2e/environment.ts'
+import { selectForges } from '../../support/breadth.ts'
 
 const POLICY = 'apiVersion: slipway.dev/v1alpha1\nkind: Policy\nspec:\n  destroy: { approvals: 1, coolingOff: 0s }\n'
 const PAGES = { github: '/settings/keys`', gitlab: '/-/settings/repository#js-deploy-keys-settings`' }
 const KEY = /title `([^`]+)`: `(ssh-ed25519 [^`]+)`/g
 
-test.each(['github', 'gitlab'] as const)('on %s the user adds and deletes the deploy keys', async (forge) => {
+test.each(selectForges('gitlab'))('on %s the user adds and deletes the deploy keys', async (forge) => {
   await using site = await e2eEnvironment({ forge, manualKeys: true, allow: { destroys: 3, impact: 'data-loss' } })
   const { app } = site.serving
   await expect(app.forges.get(forge)!.deployKeys(site.repo)).rejects.toMatchObject({ code: 'forge.forbidden' })

@@ -4,7 +4,7 @@ import { type ClusterDocument, type JobDocument, keys } from '../../../src/app/s
 import { pullRequestPrefix } from '../../../src/core/report/pull-request-prefix.ts'
 import { FILE, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
 import { fireClusterTimers } from '../../support/background-work.ts'
-import { selectForges } from '../breadth.ts'
+import { selectForges } from '../../support/breadth.ts'
 
 const LONG_AGO = '2026-01-02T03:04:05.000Z'
 

@@ -14,17 +14,20 @@ import { encryptStream, newAgeKey } from '../../../src/secrets/age.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { e2eEnvironment, type E2eEnvironment, FILE, REPOSITORY } from '../../e2e/environment.ts'
 import { type ConsoleOptions, slipway, temporaryRepository } from '../../unit/cli/console.ts'
+import { selectCases } from '../../support/breadth.ts'
 
 const recovery = await newAgeKey()
 const WORKERS = / {4}- name: w-\{1\.\.2\}[\s\S]*?disk: 60GiB\n/
 /** As if the lost machine's clock had been years ahead. */
 const FENCE = 4_000_000_000
 
-// The tests are the consecutive stages of one recovery.
-describe.each([
+const SITES = [
   ['github', 'argocd'],
   ['gitlab', 'fleet'],
-] as const)('recovering the runner of a separate app on %s with %s', (forge, engine) => {
+] as const
+
+// The tests are the consecutive stages of one recovery.
+describe.each(selectCases(SITES, 1))('recovering the runner of a separate app on %s with %s', (forge, engine) => {
   let site: E2eEnvironment
   let clone: ReturnType<typeof temporaryRepository>
   let lostKeys: Record<string, string | undefined>

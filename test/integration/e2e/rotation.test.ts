@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { canariesOf, leaks, leakLocations } from '../../e2e/canaries.ts'
 import { FILE, REPOSITORY, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
+import { selectCases } from '../../support/breadth.ts'
 
 /** The titles of the cluster's deploy keys, without the runner's own key. */
 async function clusterKeys(site: E2eEnvironment) {
@@ -13,7 +14,7 @@ const SITES = [
   ['argocd', 'gitlab'],
   ['fleet', 'github'],
 ] as const
-describe.each(SITES)('the deploy key of a cluster with %s on %s', (engine, forge) => {
+describe.each(selectCases(SITES, 1))('the deploy key of a cluster with %s on %s', (engine, forge) => {
   test('is rotated without missing a commit or leaving a key behind', async () => {
     await using site = await e2eEnvironment({ engine, forge })
     site.startRunner()

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { kindsCoveredBy } from '../../e2e/step-coverage.ts'
 import { FILE, REPOSITORY, e2eEnvironment, type E2eEnvironment } from '../../e2e/environment.ts'
-import { selectForges } from '../breadth.ts'
+import { selectForges } from '../../support/breadth.ts'
 
 describe.each(selectForges('gitlab'))('a Kubernetes upgrade on %s', (forge) => {
   let site: E2eEnvironment

@@ -4,6 +4,7 @@ import { hosted, type HostedFixture } from '../../contract/forge-fixtures.ts'
 import { forgeReadingContract } from '../../contract/forge-reading-contract.ts'
 import { type GiteaDriver, giteaDriver } from './driver.ts'
 import { asForgejo } from './forgejo-proxy.ts'
+import { wideDescribe } from '../../support/breadth.ts'
 
 const gitea = (send: typeof fetch): HostedFixture<GiteaDriver> => ({
   name: 'gitea',
@@ -21,6 +22,6 @@ describe('real Gitea', () => {
 describe('reading from real Gitea', () => {
   forgeReadingContract(hosted(gitea(fetch)))
 })
-describe("reading from real Gitea with Forgejo's routes", () => {
+wideDescribe("reading from real Gitea with Forgejo's routes", () => {
   forgeReadingContract(hosted(gitea(asForgejo())))
 })

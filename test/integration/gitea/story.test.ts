@@ -5,6 +5,7 @@ import { FILE, REPOSITORY, serveInProcess, siteOnForge } from '../../e2e/environ
 import { upMode } from '../../support/up-mode.ts'
 import { useWorkerd } from '../worker/workerd.ts'
 import { realGitea } from './driver.ts'
+import { wideTest } from '../../support/breadth.ts'
 
 // The forge is real, and the runner and the simulated Flux fetch from its SSH server. The machines are simulated.
 
@@ -96,7 +97,7 @@ test("with webhooks and manual deploy keys, a removal needs two approvals in the
   expect(await site.kubectl('get', 'nodes', '-o', 'name')).toBe('node/cp-1\nnode/w-1')
 })
 
-test('the Cloudflare Worker plans a pull request within the subrequests of the Free plan', async () => {
+wideTest('the Cloudflare Worker plans a pull request within the subrequests of the Free plan', async () => {
   await using site = await siteOnForge(realGitea, {}, (settings, log) =>
     startWorkerd(settings, log, 'metered-object.ts'),
   )

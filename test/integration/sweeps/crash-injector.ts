@@ -1,4 +1,4 @@
-import { ALL } from '../breadth.ts'
+import { ALL } from '../../support/wide-run.ts'
 
 /**
  * The kinds of durable writes in a rotation: the runner's files, cluster objects, reports to the app, the app's

@@ -14,17 +14,17 @@ export class Crash extends Error {}
 const SCRIPT = /^slipway_main\(\) \{$.*/ms
 
 /**
- * Records the crash points that a run passes, and crashes at the given one, if any. A sweep uses the points that a
+ * Records the crash points that a run passes, and crashes at the given ones, if any. A sweep uses the points that a
  * clean run records.
  */
-export function traceCrashPoints(cut?: CrashPoint) {
+export function traceCrashPoints(...cuts: readonly CrashPoint[]) {
   const places: CrashPoint[] = []
   const times = (what: string): number => places.filter(([other]) => other === what).length
   let struck = false
   const strikes = (what: string): boolean => {
     const nth = times(what) + 1
     places.push([what, nth])
-    const here = what === cut?.[0] && nth === cut[1]
+    const here = cuts.some((cut) => what === cut[0] && nth === cut[1])
     struck ||= here
     return here
   }
@@ -41,10 +41,10 @@ export function traceCrashPoints(cut?: CrashPoint) {
     /** Matcher for API faults: every request that changes something. */
     writes: { when: (call) => !call.startsWith('GET ') && strikes(requestName(call)) } satisfies FaultRule,
     /**
-     * Whether the run missed its crash point. The number of polls depends on timing, so fewer polls than in the clean
+     * Whether the run missed a crash point. The number of polls depends on timing, so fewer polls than in the clean
      * run is not a miss, but none at all is.
      */
-    missed: (): boolean => !struck && times(cut?.[0] ?? '') === 0,
+    missed: (): boolean => cuts.some(([what]) => times(what) === 0),
   }
 }
 

@@ -1,6 +1,6 @@
 import { parse } from 'yaml'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { selectCases } from '../breadth.ts'
+import { selectCases } from '../../support/breadth.ts'
 import { continueRotationsAwaiting } from '../../../src/app/rotation/continue-rotations.ts'
 import { requestCredentialRotation, credentialRotations } from '../../../src/app/rotation/credential.ts'
 import { manifest, yamlDocument } from '../../../src/core/gitops/manifest.ts'

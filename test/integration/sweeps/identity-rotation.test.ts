@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { selectCases } from '../breadth.ts'
+import { selectCases } from '../../support/breadth.ts'
 import { continueRotationsAwaiting } from '../../../src/app/rotation/continue-rotations.ts'
 import { requestIdentityRotation, identityRotationOf } from '../../../src/app/rotation/age-key.ts'
 import { yamlDocument } from '../../../src/core/gitops/manifest.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { sampleCrashPoints } from '../breadth.ts'
+import { sampleCrashPoints } from '../../support/breadth.ts'
 import { simulatedSite, withoutRepository } from '../../unit/runner/simulated-site.ts'
 import { Crash, traceCrashPoints } from './crash-points.ts'
 import { cleanRun, sweepEnvironment, COMPLETE_CLUSTER } from './sweep-environment.ts'

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { ALL, selectCases } from '../breadth.ts'
+import { selectCases } from '../../support/breadth.ts'
+import { ALL } from '../../support/wide-run.ts'
 import { restoreKeys } from '../../../runner/backup/restore-keys.ts'
 import { crashKindsFor, SEQUENTIAL, CONCURRENT, sweepCrashPoints } from './crash-injector.ts'
 import { CLEAN, rotationEnvironment } from './rotation-environment.ts'

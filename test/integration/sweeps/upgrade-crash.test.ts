@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { sampleCrashPoints, selectCases } from '../breadth.ts'
+import { sampleCrashPoints, selectCases } from '../../support/breadth.ts'
 import { Crash, traceCrashPoints } from './crash-points.ts'
 import { cleanRun, sweepEnvironment, COMPLETE_CLUSTER, type SweepEnvironment } from './sweep-environment.ts'
 

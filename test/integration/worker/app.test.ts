@@ -10,6 +10,7 @@ import { appStory } from '../app-story.ts'
 import { collectedLog } from '../../support/collected-log.ts'
 import { slipway } from '../../unit/cli/console.ts'
 import { useWorkerd } from './workerd.ts'
+import { selectForges } from '../../support/breadth.ts'
 
 const startWorkerd = useWorkerd()
 
@@ -20,7 +21,7 @@ appStory('Cloudflare Worker', 'github', (settings, log) => {
   return startWorkerd({ ...settings, ...(pkcs1 && { SLIPWAY_GITHUB_PRIVATE_KEY: pkcs1 }) }, log)
 })
 
-test.each(['github', 'gitlab'] as const)('finishes a job on %s although workerd is killed during it', async (forge) => {
+test.each(selectForges('gitlab'))('finishes a job on %s although workerd is killed during it', async (forge) => {
   let adminToken = ''
   let notifications = 0
   await using slack = createServer((_, response) => response.end(String((notifications += 1)))).listen(0, '127.0.0.1')

@@ -11,6 +11,7 @@ import type { Usage } from './metered-object.ts'
 import { useWorkerd } from './workerd.ts'
 import { forgeSettings } from '../../support/app-environment.ts'
 import { ENCRYPTED, PLAINTEXT, RULES } from '../../support/encrypted-sample.ts'
+import { wideTest } from '../../support/breadth.ts'
 
 const MAX_SUBREQUESTS = 45
 const MINUTE_MS = 60_000
@@ -61,7 +62,7 @@ describe.each(['github', 'gitlab'] as const)('no invocation makes more than 45 s
   })
 })
 
-test('a day with ten pull requests fits the daily limits of the Free plan', async ({ annotate }) => {
+wideTest('a day with ten pull requests fits the daily limits of the Free plan', async ({ annotate }) => {
   await using forge = await simGitlab({ seed: 7 })
   await forge.createUser('ada')
   const repo = await forge.createRepo(REPOSITORY, { 'README.md': '# lab\n' })

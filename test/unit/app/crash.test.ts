@@ -4,6 +4,10 @@ import { memoryStore } from '../../support/memory-store.ts'
 import { enrolled, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
 import { jobOf, pullRequestOf, SPEC } from './scenario.ts'
+import { ALL } from '../../support/wide-run.ts'
+
+/** The sample crashes after every fourth write. */
+const STRIDE = ALL ? 1 : 4
 
 class Crash extends Error {
   override readonly name = 'Crash'
@@ -169,7 +173,7 @@ describe.each(scenarios)('when $name', (story) => {
     const whole = await reported(story, 0)
     expect(whole.picture).toMatchObject({ inbox: 0, linked: true, commits: 1, check: 'success' })
     expect(whole.writes).toBeGreaterThan(15)
-    for (let at = 1; at <= whole.writes; at += 1) {
+    for (let at = 1; at <= whole.writes; at += STRIDE) {
       const { picture: end, log } = await reported(story, at)
       expect(end, `crash after write ${at}:\n${log.join('\n')}`).toEqual(whole.picture)
     }

@@ -5,7 +5,7 @@ import type { Lan } from '../../../../runner/lan/lan.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
 import type { Plan } from '../../../../src/core/model/plan.ts'
 import { applied, homeSpec, host, k3sOf, planOf } from '../../core/plan-spec.ts'
-import { simulatedSite, withoutRepository } from '../simulated-site.ts'
+import { impatient, simulatedSite, withoutRepository } from '../simulated-site.ts'
 import { node } from './fake-cluster.ts'
 
 const CONTROL_PLANE = { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' }
@@ -112,7 +112,7 @@ describe('CoreDNS pods that share a node', () => {
     // The worker comes late, as it does in a real cluster.
     const isEarly = (step: Parameters<typeof withoutRepository>[0]) =>
       withoutRepository(step) && !/^(join-node|label-node|await-cluster)\//.test(step.id)
-    await site.run(plan, isEarly)
+    await site.run(plan, isEarly, impatient(site.lan))
     const nodes = async () => {
       const pods = await (await site.lan.kube()).list('v1', 'Pod', { labelSelector: 'k8s-app=kube-dns' })
       return new Set(pods.map(({ spec }) => (spec as { nodeName?: string }).nodeName))

@@ -5,6 +5,7 @@ import { egressFindings } from '../../../../runner/host/egress/values.ts'
 import { FactsJson } from '../../../../src/core/protocol/wire.ts'
 import { egressDirectory, PLANTED, PROXY_URL, REGISTRY_PASSWORD } from '../../../support/egress-connections.ts'
 import { CP_1, only, simulatedSite, type Site, withoutRepository } from '../simulated-site.ts'
+import { selectCases } from '../../../support/breadth.ts'
 
 const EGRESS = 'egress: { registryLogins: [hub], trustedCAs: [home-ca], proxy: { connection: squid } }'
 const APT_PROXY = '/etc/apt/apt.conf.d/90slipway-proxy'
@@ -46,7 +47,7 @@ const RUNTIMES = [
 const newSite = (options: Parameters<typeof simulatedSite>[0]): Promise<Site> =>
   simulatedSite({ machines: [CP_1], cni: '{ kind: flannel }', prepared: false, ...options })
 
-describe.each(RUNTIMES)(
+describe.each(selectCases(RUNTIMES, 1))(
   '$name with a login, a private CA and a proxy',
   ({ name, kubernetes, loginFile, login, prefix }) => {
     let site: Site

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { createCa, issue } from '../../../../../sim/kube/pki.ts'
-import { simulatedSite, CP_1, only, W_1, type Site } from '../../../../unit/runner/simulated-site.ts'
+import { impatient, simulatedSite, CP_1, only, W_1, type Site } from '../../../../unit/runner/simulated-site.ts'
 
 const YEARS_MS = 3 * 365 * 24 * 3_600_000
 const CERTIFICATE = '/var/lib/kubelet/pki/kubelet-client-current.pem'
@@ -55,7 +55,7 @@ test('a worker with an expired certificate is reset and joins again', async () =
   await using site = await simulatedSite()
   const plan = await withoutNode(site, 'w-1')
   await outOfDate(site, 'w-1')
-  const again = await site.run(plan, joins('w-1'), { ...site.lan, clock: site.clock })
+  const again = await site.run(plan, joins('w-1'), impatient(site.lan))
   expect(again.outcome).toEqual({ outcome: 'succeeded' })
   expect(kubeadmCalls(site, 'w-1')).toEqual(['kubeadm join', 'kubeadm reset', 'kubeadm join'])
   expect(site.world.hosts.readFile('w-1', '/var/lib/slipway/making')).toBeUndefined()
@@ -110,7 +110,7 @@ describe('a control plane whose Node was deleted', () => {
     await using site = await simulatedSite(planes)
     const plan = await withoutNode(site, 'cp-2')
     await site.world.hosts.runAsRoot('cp-2', 'rm /var/lib/kubelet/config.yaml')
-    const again = await site.run(plan, joins('cp-2'), { ...site.lan, clock: site.clock })
+    const again = await site.run(plan, joins('cp-2'), impatient(site.lan))
     expect(problems(again)).toEqual([expect.objectContaining({ code: 'kubeadm.node-not-back' })])
     expect(kubeadmCalls(site, 'cp-2')).toEqual(['kubeadm join'])
   })
