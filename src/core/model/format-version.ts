@@ -4,7 +4,7 @@ import { Problem } from '../base/problem.ts'
  * The format version that this release writes for each kind of stored state. State without a marker is version 1. Raise a
  * version when the previous release could not read what this one writes; docs/how-to/upgrade-slipway.md lists the history.
  */
-export const FORMAT_VERSIONS = { database: 4, runner: 4, host: 1 } as const
+export const FORMAT_VERSIONS = { database: 5, runner: 5, host: 1 } as const
 
 type StateKind = keyof typeof FORMAT_VERSIONS
 

@@ -6,7 +6,7 @@ import type { ClusterSpec } from '../spec/cluster-spec.ts'
  * Version of the planning rules. The app and the runner must have the same one. Raise it in any release that can compute a
  * different digest from the same spec and facts.
  */
-export const PLANNER = 4
+export const PLANNER = 5
 
 /** Something that the plan destroys permanently. */
 export interface Destruction {
