@@ -4,7 +4,7 @@ import { Problem } from '../../src/core/base/problem.ts'
 import type { RunEvent, RunEventBody } from '../../src/core/model/run-event.ts'
 import { inComment, withContinuation } from '../../src/core/report/continuation.ts'
 import { redact } from '../../src/secrets/redact.ts'
-import type { Clock } from '../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
 import type { Log } from '../../src/ports/log.ts'
 import { REQUEST_TIMEOUT_MS, type AppClient } from './app-client.ts'
 import { wireEvent } from './wire-event.ts'
@@ -21,8 +21,8 @@ const BATCH = 100
 /** Log characters per upload. The app accepts 200,000. */
 const LOG_CHARACTERS = 100_000
 /**
- * How long the runner relies on a lease, measured from before the request that granted it. It uses the local clock,
- * which may differ from the app's by minutes, and leaves room for one more request before expiry is checked.
+ * How long the runner relies on a lease, measured from before the request that granted it. It is a duration, because
+ * the app's clock may differ by minutes, and it leaves room for one more request before expiry is checked.
  */
 const LOCAL_LEASE_MS = LEASE_MS - REQUEST_TIMEOUT_MS - 2 * FLUSH_MS
 /** How long the final events are retried while the app is unreachable. */
@@ -58,20 +58,20 @@ export function reporter(input: {
   let logText = ''
   let seq = 0
   // The response that delivered the job may have taken up to one request timeout.
-  let leaseUntil = clock.now() + LOCAL_LEASE_MS - REQUEST_TIMEOUT_MS
-  let lastSent = clock.now()
+  let leaseUntil = monotonicNow(clock) + LOCAL_LEASE_MS - REQUEST_TIMEOUT_MS
+  let lastSent = monotonicNow(clock)
   const startedAt = lastSent
 
   async function flush(): Promise<void> {
     const events = queue.slice(0, BATCH)
     const sentLog = logText.slice(0, LOG_CHARACTERS)
-    const requestedAt = clock.now()
+    const requestedAt = monotonicNow(clock)
     const response = await client.events(job, {
       fence,
       events: events as never,
       ...(sentLog === '' ? {} : { log: sentLog }),
     })
-    lastSent = clock.now()
+    lastSent = monotonicNow(clock)
     queue = queue.filter((event) => event.seq > response.acknowledged)
     logText = logText.slice(sentLog.length)
     if (response.lease === 'held') leaseUntil = requestedAt + LOCAL_LEASE_MS
@@ -94,14 +94,14 @@ export function reporter(input: {
       await clock.sleep(FLUSH_MS, stopTimer.signal).catch(() => undefined)
       if (stopTimer.signal.aborted) break
       const isFull = queue.length >= BATCH || logText.length >= LOG_CHARACTERS
-      const batchMs = isFull || clock.now() - startedAt < FAST_PHASE_MS ? 0 : SLOW_FLUSH_MS
-      if (Math.abs(clock.now() - lastSent) < (queue.length === 0 && logText === '' ? RENEW_MS : batchMs)) continue
+      const batchMs = isFull || monotonicNow(clock) - startedAt < FAST_PHASE_MS ? 0 : SLOW_FLUSH_MS
+      if (monotonicNow(clock) - lastSent < (queue.length === 0 && logText === '' ? RENEW_MS : batchMs)) continue
       try {
         await flush()
       } catch (error) {
         input.log.warn('cannot report to the app', { error: redact(String(error)) })
       }
-      if (clock.now() > leaseUntil) expiry.abort()
+      if (monotonicNow(clock) > leaseUntil) expiry.abort()
     }
   })()
 
@@ -120,14 +120,14 @@ export function reporter(input: {
     async close() {
       stopTimer.abort()
       await loop
-      const until = clock.now() + FINAL_FLUSH_MS
+      const until = monotonicNow(clock) + FINAL_FLUSH_MS
       while (queue.length > 0 || logText !== '') {
         const left = queue.length + logText.length
         const refused = await flush().then(
           () => false,
           (error: unknown) => error instanceof Problem && error.retry === 'never',
         )
-        if (refused || clock.now() > until) {
+        if (refused || monotonicNow(clock) > until) {
           input.log.warn('the app did not acknowledge the final events of a run', { job, events: queue.length })
           break
         }

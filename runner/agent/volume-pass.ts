@@ -5,7 +5,7 @@ import { messageOf, Problem } from '../../src/core/base/problem.ts'
 import type { VolumeFacts } from '../../src/core/model/facts.ts'
 import type { VolumesReport, VolumesResponse } from '../../src/core/protocol/volumes.ts'
 import { WIRE_LIMITS } from '../../src/core/protocol/wire.ts'
-import type { Clock } from '../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
 import type { Log } from '../../src/ports/log.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
@@ -71,7 +71,7 @@ export async function reportFailure(pass: Pass, error: unknown): Promise<void> {
   const { stored, memory, clock } = pass
   const now = clock.now()
   warnOnce(pass, 'pass', `cannot check the volumes of ${stored.cluster}`, String(error))
-  if (memory.usesRetention === true) memory.lastFailureAt = now
+  if (memory.usesRetention === true) memory.lastFailureAt = monotonicNow(clock)
   memory.failing = { since: memory.failing?.since ?? instantAt(now), why: wireText(messageOf(error)) }
   const isUnreachable = error instanceof Problem && error.code === 'kube.unreachable'
   const hasLasted = now - Date.parse(memory.failing.since) >= (isUnreachable ? UNREACHABLE_MS : FAILING_MS)
@@ -82,7 +82,7 @@ async function purgeDue(pass: Pass, kube: KubeApi): Promise<void> {
   const { stored, maintenance, memory, clock } = pass
   const postpone = (why: string): void =>
     warnOnce(pass, 'purge', `postponing the purge of volumes in ${stored.cluster}`, why)
-  if (memory.lastFailureAt !== undefined && clock.now() - memory.lastFailureAt < SETTLE_MS)
+  if (memory.lastFailureAt !== undefined && monotonicNow(clock) - memory.lastFailureAt < SETTLE_MS)
     return postpone('a recent pass has failed')
   const period = await specPeriod(pass, stored)
   if ('why' in period) {
@@ -107,7 +107,7 @@ async function report(pass: Pass, fields: Pick<VolumesReport, 'released' | 'post
   const { stored, memory, clock } = pass
   const isEmpty = fields.released.length === 0 && fields.failing === undefined
   if (isEmpty || stored.repository === LOCAL_REPOSITORY) return
-  const [content, at] = [canonical(fields), clock.now()]
+  const [content, at] = [canonical(fields), monotonicNow(clock)]
   if (memory.reported?.content === content && at - memory.reported.at < REPEAT_MS) return
   try {
     await pass.client.reportVolumes({ ...stored, ...fields, due: [] })

@@ -2,6 +2,7 @@ import { addAbortListener } from 'node:events'
 import { canonical } from '../../src/core/base/canonical.ts'
 import type { VolumeFacts } from '../../src/core/model/facts.ts'
 import { redact } from '../../src/secrets/redact.ts'
+import { monotonicNow } from '../../src/ports/clock.ts'
 import { clustersIn } from '../state/backup-directory.ts'
 import type { FactsArchive } from '../state/facts-archive.ts'
 import type { Keystore } from '../state/keystore.ts'
@@ -54,7 +55,7 @@ export function startVolumeTimer(runner: TimerDependencies): VolumeTimer {
     } catch (error) {
       // An outage is expected in maintenance. Like any other, it delays the next purge.
       if (isInMaintenance(current.keys, cluster))
-        Object.assign(memory, { lastFailureAt: clock.now(), failing: undefined })
+        Object.assign(memory, { lastFailureAt: monotonicNow(clock), failing: undefined })
       else if (!stop.signal.aborted) await reportFailure(context, error)
     }
   }

@@ -4,7 +4,7 @@ import { DRILL_FAILURE_TEXT } from '../../src/core/model/backup-state.ts'
 import { statusOf } from '../../src/core/model/conditions.ts'
 import type { DrillFailure } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/base/problem.ts'
-import type { Clock } from '../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import { EXIT_NOT_EMPTY } from '../../templates/components/storage/dump-scripts.ts'
 import {
@@ -215,7 +215,7 @@ async function resultOf(
       retry: 'later',
     })
   let hasExisted = false
-  let activeAt = clock.now()
+  let activeAt = monotonicNow(clock)
   const pod = await waitFor(clock, { signal, progress, withinMs: RUN_TIMEOUT_MS }, async () => {
     const found = await read()
     if (found === undefined && hasExisted) throw failed('its pod was deleted')
@@ -224,13 +224,13 @@ async function resultOf(
     const containers = containersOf(found)
     const running = containers.find(({ state }) => state.running !== undefined)
     if (running !== undefined) {
-      activeAt = clock.now()
+      activeAt = monotonicNow(clock)
       return pending(`${name}: ${running.name}`, failed('it did not finish in time'))
     }
     const waiting = containers.find(({ state }) => state.waiting?.message)?.state.waiting
     if (waiting?.reason === 'CreateContainerConfigError')
       throw failed(waiting.message, `Create missing Secrets with \`slipway secrets new ${cluster}\`, and merge them.`)
-    if (clock.now() - activeAt > START_TIMEOUT_MS)
+    if (monotonicNow(clock) - activeAt > START_TIMEOUT_MS)
       throw failed(waiting?.message ?? 'it did not start', "The namespace's events show the cause.")
     return pending(`${name}: starting`, failed('it did not finish in time'))
   })

@@ -1,5 +1,5 @@
 import { Problem, type ProblemFields } from '../../src/core/base/problem.ts'
-import type { Clock } from '../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
 
 const DEFAULT_INTERVAL_MS = 2_000
 
@@ -40,7 +40,7 @@ type WaitOptions<Fallback> = {
     }
   | {
       /**
-       * Time in epoch milliseconds at which the caller is aborted. The wait gives up two intervals earlier, so that the
+       * The `monotonicNow` at which the caller is aborted. The wait gives up two intervals earlier, so that the
        * user gets its reason and not a bare timeout.
        */
       readonly deadline: number
@@ -62,7 +62,7 @@ export async function waitFor<Result, Fallback = never>(
   poll: () => Promise<Result>,
 ): Promise<Exclude<Result, Pending> | Fallback> {
   const { signal, progress, intervalMs = DEFAULT_INTERVAL_MS, orElse } = options
-  const started = clock.now()
+  const started = monotonicNow(clock)
   let reported: string | undefined
   for (let pauses = 0; ; pauses++) {
     const result = await poll()
@@ -71,7 +71,7 @@ export async function waitFor<Result, Fallback = never>(
     reported = result.reason
     const pauseMs = typeof intervalMs === 'number' ? intervalMs : intervalMs(pauses)
     const end = 'withinMs' in options ? started + options.withinMs : options.deadline - 2 * pauseMs
-    if (clock.now() >= end) {
+    if (monotonicNow(clock) >= end) {
       if (orElse !== undefined) return orElse(result.reason)
       throw timeoutProblem(result)
     }

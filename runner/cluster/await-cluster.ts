@@ -7,6 +7,7 @@ import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { Action } from '../executor/action.ts'
 import { describeFault } from '../../src/core/health/nodes.ts'
+import { monotonicNow } from '../../src/ports/clock.ts'
 import { statusWithoutApps } from './gitops/engine-status.ts'
 import { isWorkload, mayBeUnschedulable, NOT_FOUND, rolloutFaults } from './gitops/installed-workloads.ts'
 import { installedObjects } from './gitops/inventory.ts'
@@ -56,9 +57,9 @@ export const awaitCluster: Action<'await-cluster', ClusterLan> = {
   },
   async apply(step, lan, context) {
     const kube = await lan.kube()
-    let requestedAt = lan.clock.now()
+    let requestedAt = monotonicNow(lan.clock)
     if ((await readRecord(kube)).get('engine.pointed') !== undefined)
-      await requestReconcile(lan, kube, String(requestedAt), context.signal)
+      await requestReconcile(lan, kube, String(lan.clock.now()), context.signal)
     let requestIntervalMs = REQUEST_INTERVAL_MS
     let failing: { readonly since: number; readonly lastSeen: number } | undefined
     let wasReady = false
@@ -76,9 +77,9 @@ export const awaitCluster: Action<'await-cluster', ClusterLan> = {
         hasSpreadDns.add(step)
       }
       // Also at the end: the run does not wait for the user's manifests, which may need a CRD that has just arrived.
-      const isRetryDue = (waiting.length === 0 && wasReady) || lan.clock.now() - retriedAt > REQUEST_INTERVAL_MS
+      const isRetryDue = (waiting.length === 0 && wasReady) || monotonicNow(lan.clock) - retriedAt > REQUEST_INTERVAL_MS
       if (isRetryDue && engine !== undefined && engine.state !== 'unknown') {
-        retriedAt = lan.clock.now()
+        retriedAt = monotonicNow(lan.clock)
         await requestRetries(lan, kube, context.signal)
       }
       // An engine picks up a request with a delay, so it must be ready on two consecutive polls.
@@ -86,12 +87,12 @@ export const awaitCluster: Action<'await-cluster', ClusterLan> = {
       wasReady = waiting.length === 0
       const failure =
         lan.engine.name === 'none' ? undefined : publicEngineProblem(lan.engine.name, engine, lan.spec.name)
-      const now = lan.clock.now()
+      const now = monotonicNow(lan.clock)
       const summary = waiting.join(', ')
       if (summary !== last.summary) last = { summary, since: now, stalledAfterMs: STALLED_AFTER_MS }
       else if (engine?.state === 'progressing' && now - last.since > last.stalledAfterMs) {
         last = { summary, since: now, stalledAfterMs: last.stalledAfterMs * 2 }
-        await requestReconcile(lan, kube, String(now), context.signal)
+        await requestReconcile(lan, kube, String(lan.clock.now()), context.signal)
       }
       if (failing !== undefined && now - failing.lastSeen > ENGINE_RETRY_MS) {
         failing = undefined
@@ -102,7 +103,7 @@ export const awaitCluster: Action<'await-cluster', ClusterLan> = {
         if (now - failing.since > FAILING_FOR_MS) throw new Problem(failure)
         if (lan.engine.keepsFailure(engine) && now - requestedAt > requestIntervalMs) {
           requestedAt = now
-          await requestReconcile(lan, kube, String(requestedAt), context.signal)
+          await requestReconcile(lan, kube, String(lan.clock.now()), context.signal)
         }
       }
       const awaited = wasReady ? [`${lan.engine.name} to stay ready`] : waiting

@@ -12,7 +12,7 @@ export interface ActionContext {
   progress(text: string): void
   /** Aborted on an emergency stop, a cancellation or a lost lease. Waits must end at once, and no change may start. */
   readonly signal: AbortSignal
-  /** Time in epoch milliseconds at which the executor gives up on this attempt. */
+  /** The `monotonicNow` at which the executor gives up on this attempt. */
   readonly deadline: number
 }
 

@@ -3,7 +3,7 @@ import { messageOf, Problem } from '../../src/core/base/problem.ts'
 import type { RunEventBody } from '../../src/core/model/run-event.ts'
 import type { PlannedStep, StepId, StepKind } from '../../src/core/model/step.ts'
 import { redact, redactStart } from '../../src/secrets/redact.ts'
-import type { Clock } from '../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
 import type { MaintenanceWatch } from '../state/maintenance.ts'
 import type { Action, ActionContext, Actions } from './action.ts'
 import type { Gate } from './gate.ts'
@@ -142,8 +142,8 @@ function limitOf(resource: string): number {
  */
 async function performStep<Lan>(planned: PlannedStep, input: RunInput<Lan>): Promise<Problem | 'away' | undefined> {
   const { clock, emit, journal, job } = input
-  const started = clock.now()
-  const took = (): number => clock.now() - started
+  const started = monotonicNow(clock)
+  const took = (): number => monotonicNow(clock) - started
   const record = (kind: 'intent' | 'done' | 'failed'): Promise<void> =>
     journal.record({
       at: new Date(clock.now()).toISOString(),
@@ -209,7 +209,7 @@ async function attemptStep<Lan>(
   const startTimer = (): ActionContext => {
     timer = setTimeout(() => timeout.abort(), action.timeoutMs)
     const signal = AbortSignal.any([input.signal, timeout.signal])
-    return { signal, deadline: input.clock.now() + action.timeoutMs, progress }
+    return { signal, deadline: monotonicNow(input.clock) + action.timeoutMs, progress }
   }
   const finish = async (): Promise<'done'> => {
     clearTimeout(timer)

@@ -12,7 +12,7 @@ import { type PreviewScope, previewScope } from '../../src/review/preview-scope.
 import { compareRendered, type ComparedRelease, notRendered } from '../../src/review/rendered-release.ts'
 import { ManifestCache, ReviewParser } from '../../src/review/resolver/cache.ts'
 import type { RepositoryChange } from '../../src/review/review-manifests.ts'
-import type { Clock } from '../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
 import type { Log } from '../../src/ports/log.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import { chartCache } from '../clients/charts/cache.ts'
@@ -143,11 +143,12 @@ async function renderReleases(
     kubernetesVersion: facts?.kubernetes?.version ?? (spec?.imported ? undefined : spec?.kubernetes.version),
     signal,
   }
-  const deadline = clock.now() + PREVIEW_LIMITS.renderMinutes * 60_000
+  const deadline = monotonicNow(clock) + PREVIEW_LIMITS.renderMinutes * 60_000
   const compared: ComparedRelease[] = []
   for (const release of releases.slice(0, PREVIEW_LIMITS.releases)) {
     signal.throwIfAborted()
-    const rendered = clock.now() < deadline ? await renderChange(context, release, request.chartFiles) : undefined
+    const rendered =
+      monotonicNow(clock) < deadline ? await renderChange(context, release, request.chartFiles) : undefined
     if (rendered === undefined) compared.push(notRendered(release, { reason: 'time-limit' }))
     else if ('failure' in rendered) {
       const { failure: reason, side, location } = rendered

@@ -13,6 +13,7 @@ import {
 import type { EngineName } from '../../src/core/spec/cluster-spec.ts'
 import { SOPS_OPERATOR_KIND } from '../../src/core/gitops/sops-operator.ts'
 import { isSuspended } from '../../src/core/health/sops-secret.ts'
+import { monotonicNow } from '../../src/ports/clock.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import { pending, waitFor } from '../clients/wait-for.ts'
 import { existingFetchRequests } from '../cluster/gitops/existing-engine.ts'
@@ -102,7 +103,14 @@ export async function awaitSync(
     const memories = new Map([[commit, { ...memory, applied: NO_MEMORY.applied }]])
     const isAncestor = async (_: string, other: string): Promise<boolean> => other === commit
     const judged = (
-      await watchRollouts([rollout], { reader, isAncestor, memories, now: clock.now(), settlingMs: 0 })
+      await watchRollouts([rollout], {
+        reader,
+        isAncestor,
+        memories,
+        now: clock.now(),
+        monotonicNow: monotonicNow(clock),
+        settlingMs: 0,
+      })
     ).get(commit)
     memory = judged?.memory ?? memory
     last = { ...(judged?.result ?? last), commit }

@@ -3,7 +3,7 @@ import { messageOf, Problem } from '../../../src/core/base/problem.ts'
 import type { WatchMemory } from '../../../src/core/health/judge.ts'
 import { type Rollout, ROLLOUT_LIMITS, type RolloutResult, SETTLING_MS } from '../../../src/core/model/rollout.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import type { Clock } from '../../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../../src/ports/clock.ts'
 import type { Log } from '../../../src/ports/log.ts'
 import { redact, redactStart } from '../../../src/secrets/redact.ts'
 import type { GitMirror } from '../../clients/git-mirror.ts'
@@ -97,6 +97,7 @@ export function watchCluster(runner: WatchDependencies, { repository, cluster }:
           isAncestor,
           memories,
           now: clock.now(),
+          monotonicNow: monotonicNow(clock),
           settlingMs: SETTLING_MS,
         })
         outage = undefined
@@ -106,10 +107,10 @@ export function watchCluster(runner: WatchDependencies, { repository, cluster }:
         await close()
         const text = redact(messageOf(error))
         if (outage?.text !== text) log.warn(`cannot watch the rollouts of ${cluster}`, { error: text })
-        outage = { since: outage?.since ?? clock.now(), text }
+        outage = { since: outage?.since ?? monotonicNow(clock), text }
         // Time in which the pods were not seen is no settling time.
         memories = new Map([...memories].map(([commit, memory]) => [commit, { ...memory, ready: undefined }]))
-        const result = resultOfError(error, clock.now() - outage.since)
+        const result = resultOfError(error, monotonicNow(clock) - outage.since)
         const open = rollouts.filter((one) => ['watching', 'unknown', undefined].includes(one.result?.state))
         return new Map(open.map((one) => [one.commit, result.state === 'watching' ? (one.result ?? result) : result]))
       }

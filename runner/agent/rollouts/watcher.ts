@@ -8,6 +8,7 @@ import {
   type WatchedCluster,
 } from '../../../src/core/protocol/rollouts.ts'
 import { redact } from '../../../src/secrets/redact.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import type { AppClient } from '../app-client.ts'
 import type { StoredCluster } from '../../workflows/volumes.ts'
 import { type ClusterWatch, watchCluster, type WatchDependencies } from './watch-cluster.ts'
@@ -56,10 +57,10 @@ export function startRolloutWatcher(
 
   async function exchange(): Promise<void> {
     const reports = [...watched.values()].flatMap(unsent).slice(0, MAX_WATCHED_ROLLOUTS)
-    const isLoopBusy = heardAt !== undefined && clock.now() - heardAt >= BUSY_AFTER_MS
+    const isLoopBusy = heardAt !== undefined && monotonicNow(clock) - heardAt >= BUSY_AFTER_MS
     if (reports.length === 0 && announced === held && !isLoopBusy) return
     const response = await runner.client.rollouts({ reports })
-    heardAt = clock.now()
+    heardAt = monotonicNow(clock)
     held = announced = response.version
     for (const { repository, cluster, commit, result } of reports) {
       const results = watched.get(`${repository}/${cluster}`)?.results
@@ -95,7 +96,7 @@ export function startRolloutWatcher(
         recovered.push({ repository: one.cluster.repository, cluster: one.cluster.cluster })
     }
     const isUndecided = withOwnResults(one).some(({ result }) => (result?.state ?? 'watching') === 'watching')
-    one.nextAt = clock.now() + (isUndecided ? WATCH_INTERVAL_MS : RECOVERY_INTERVAL_MS)
+    one.nextAt = monotonicNow(clock) + (isUndecided ? WATCH_INTERVAL_MS : RECOVERY_INTERVAL_MS)
   }
 
   /** An outage is logged once, not every few seconds. */
@@ -107,16 +108,16 @@ export function startRolloutWatcher(
   const running = (async () => {
     let retryAt = 0
     while (!stop.signal.aborted) {
-      if (clock.now() >= retryAt)
+      if (monotonicNow(clock) >= retryAt)
         await exchange().then(
           () => (lastError = undefined),
           (error: unknown) => {
             warn(error)
-            retryAt = clock.now() + RETRY_MS
+            retryAt = monotonicNow(clock) + RETRY_MS
           },
         )
       for (const one of watched.values())
-        if (one.round === undefined && clock.now() >= one.nextAt)
+        if (one.round === undefined && monotonicNow(clock) >= one.nextAt)
           one.round = look(one)
             .catch(warn)
             .finally(() => (one.round = undefined))
@@ -127,7 +128,7 @@ export function startRolloutWatcher(
   return {
     polled(version) {
       announced = version
-      heardAt = clock.now()
+      heardAt = monotonicNow(clock)
     },
     takeRecovered: () => recovered.splice(0),
     async [Symbol.asyncDispose]() {

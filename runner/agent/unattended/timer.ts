@@ -3,6 +3,7 @@ import { Problem, type ProblemFields } from '../../../src/core/base/problem.ts'
 import { inComment } from '../../../src/core/report/continuation.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { clustersIn } from '../../state/backup-directory.ts'
 import { isInMaintenance, watchMaintenance } from '../../state/maintenance.ts'
 import { updatesStatus, updateStore } from '../../state/update-state.ts'
@@ -47,7 +48,7 @@ export function updateTimer<Lan>(
       for (const cluster of clustersIn(keys, repository)) {
         const memory = memories.get(`${repository}/${cluster}`) ?? {}
         memories.set(`${repository}/${cluster}`, memory)
-        if (signal.aborted || Math.abs(clock.now() - (memory.failedAt ?? -Infinity)) < RETRY_MS) continue
+        if (signal.aborted || monotonicNow(clock) - (memory.failedAt ?? -Infinity) < RETRY_MS) continue
         if (isInMaintenance(keys, cluster)) continue
         // Maintenance interrupts a run as a shutdown does, once the current machine has had time to finish.
         using maintenance = watchMaintenance(keys, cluster)
@@ -65,7 +66,7 @@ export function updateTimer<Lan>(
             await report(context, memory)
           }
         } catch (error) {
-          memory.failedAt = clock.now()
+          memory.failedAt = monotonicNow(clock)
           log.warn(`cannot check or report the updates of ${cluster}`, { error: redact(String(error)) })
         }
       }

@@ -3,6 +3,7 @@ import { Problem } from '../../../src/core/base/problem.ts'
 import { SOPS_OPERATOR } from '../../../src/core/gitops/sops-operator.ts'
 import { describeFault } from '../../../src/core/health/nodes.ts'
 import type { Component, KubeObject } from '../../../src/core/model/component.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import type { ClusterLan } from '../../lan/lan.ts'
@@ -62,15 +63,15 @@ async function awaitRollout(
   const agents = calico === undefined ? [] : [{ apiVersion: 'apps/v1', kind: 'DaemonSet', namespace, name }]
   const workloads = [...workloadsAmong(objects, component.namespace), ...agents]
   if (workloads.length === 0) return
-  let pulledAt = lan.clock.now()
+  let pulledAt = monotonicNow(lan.clock)
   await waitFor(lan.clock, { ...context, intervalMs: POLL_INTERVAL_MS }, async () => {
     // Read before the DaemonSet's status, which is then of this version. `values` may choose another one.
     const running = calico && calico.values === undefined ? (await cniVersion(kube, 'calico')).calico : undefined
     const nodes = await kube.list('v1', 'Node')
     const faults = await rolloutFaults(workloads, nodes, mayBeUnschedulable(lan, nodes), lan)
     const unpulled = faults.filter(({ reason }) => reason === 'ImagePullBackOff')
-    if (unpulled.length === 0) pulledAt = lan.clock.now()
-    else if (lan.clock.now() - pulledAt > PULL_FAILING_MS)
+    if (unpulled.length === 0) pulledAt = monotonicNow(lan.clock)
+    else if (monotonicNow(lan.clock) - pulledAt > PULL_FAILING_MS)
       throw new Problem({
         code: 'gitops.not-available',
         what: `${listNames(unpulled.map(describeFault))} did not roll out, because the nodes cannot pull an image`,

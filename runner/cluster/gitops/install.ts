@@ -2,6 +2,7 @@ import { type Component, BUILT_IN_NAMESPACES, type KubeObject } from '../../../s
 import { listNames } from '../../../src/core/base/name-list.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { SourceMirrors } from '../../../src/core/model/steps/gitops.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { ClusterLan } from '../../lan/lan.ts'
 import { recordInventory, pruneInventory } from './inventory.ts'
@@ -55,12 +56,12 @@ export async function awaitWorkloads(
   context: ActionContext,
 ): Promise<void> {
   const kube = await lan.kube()
-  const checkTaintsAfter = lan.clock.now() + SCHEDULING_GRACE_MS
+  const checkTaintsAfter = monotonicNow(lan.clock) + SCHEDULING_GRACE_MS
   await waitFor(lan.clock, context, async () => {
     const nodes = await kube.list('v1', 'Node')
     const faults = await rolloutFaults(workloadsAmong(objects, namespace), nodes, 'none', lan)
     if (faults.length === 0) return undefined
-    const tainted = lan.clock.now() > checkTaintsAfter ? await taintedNodes(namespace, nodes, kube) : []
+    const tainted = monotonicNow(lan.clock) > checkTaintsAfter ? await taintedNodes(namespace, nodes, kube) : []
     if (tainted.length === 0) return pendingRollout(faults, nodes)
     throw new Problem({
       code: 'gitops.nowhere-to-run',

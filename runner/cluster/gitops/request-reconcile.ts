@@ -1,4 +1,5 @@
 import type { FetchRequest } from '../../../src/core/model/gitops-engine.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import type { ClusterLan } from '../../lan/lan.ts'
@@ -40,7 +41,7 @@ export async function sendFetchRequests(
   kube: KubeApi,
   signal?: AbortSignal,
 ): Promise<void> {
-  const deadline = clock.now() + PENDING_TIMEOUT_MS
+  const deadline = monotonicNow(clock) + PENDING_TIMEOUT_MS
   for (const { target, patch, pendingAnnotation } of requests) {
     const options = { signal, deadline, intervalMs: POLL_INTERVAL_MS, orElse: () => undefined }
     if (pendingAnnotation !== undefined)

@@ -23,8 +23,10 @@ export interface RolloutRound {
   readonly isAncestor: (ancestor: string, commit: string) => Promise<boolean>
   /** By commit. */
   readonly memories: ReadonlyMap<string, WatchMemory>
-  /** Epoch milliseconds. */
+  /** Epoch milliseconds, to compare with the timestamps of objects. */
   readonly now: number
+  /** Measures the grace periods and the settling time. */
+  readonly monotonicNow: number
   readonly settlingMs: number
 }
 
@@ -48,7 +50,7 @@ export async function watchRollouts(
     }
     observations.push({ rollout, units })
   }
-  return judgeRollouts(observations, round)
+  return judgeRollouts(observations, { ...round, now: round.monotonicNow })
 }
 
 /** `undefined` if the unit does not exist. */

@@ -1,6 +1,7 @@
 import { yamlDocument } from '../../../src/core/gitops/manifest.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import { runScript } from '../../host/run-script.ts'
 import { saveCredentials } from './init-k3s.ts'
@@ -70,7 +71,7 @@ export async function restoreK3s(lan: Lan, request: RestoreRequest<Step<'init-k3
   // The cluster now uses the backup's tokens, whatever the keystore held.
   lan.keys.recordK3sToken(token)
   lan.keys.recordK3sAgentToken(agentToken)
-  const context: ActionContext = { signal, progress, deadline: lan.clock.now() + START_TIMEOUT_MS }
+  const context: ActionContext = { signal, progress, deadline: monotonicNow(lan.clock) + START_TIMEOUT_MS }
   const restart = stdout.includes('restart=yes')
   const admin = await startK3s(
     step,

@@ -4,7 +4,7 @@ import { parseBody } from '../../../src/core/base/json.ts'
 import { messageOf, Problem } from '../../../src/core/base/problem.ts'
 import { isRecord, records } from '../../../src/core/base/records.ts'
 import { redact, redactStart } from '../../../src/secrets/redact.ts'
-import type { Clock } from '../../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ProxmoxConnection } from '../../config.ts'
 import { httpsAgent, type Dial, type ServerTrust } from '../../clients/https-agent.ts'
@@ -187,12 +187,12 @@ export function proxmoxClient(
     const node = upid.split(':')[1] ?? ''
     const path = `/nodes/${node}/tasks/${encodeURIComponent(upid)}`
     const kind = upid.split(':')[5] ?? 'task'
-    const started = clock.now()
+    const started = monotonicNow(clock)
     let logOffset = 0
     const intervalMs = (pauses: number) => Math.min(FIRST_POLL_MS * 1.5 ** pauses, LAST_POLL_MS)
     await waitFor(clock, { signal: options.signal, withinMs: options.timeoutMs, intervalMs }, async () => {
       const status = await get(`${path}/status`, options.signal).catch((error: unknown) => {
-        const justStarted = clock.now() - started < UNKNOWN_TASK_MS
+        const justStarted = monotonicNow(clock) - started < UNKNOWN_TASK_MS
         if (justStarted && error instanceof ProxmoxApiError && /no such task/.test(error.what)) return {}
         throw error
       })
@@ -207,7 +207,7 @@ export function proxmoxClient(
           retry: isTransient(outcome) ? 'now' : 'later',
         })
       }
-      if (options.progress !== undefined && clock.now() - started >= LOG_AFTER_MS)
+      if (options.progress !== undefined && monotonicNow(clock) - started >= LOG_AFTER_MS)
         logOffset = await reportLog(path, logOffset, options.progress)
       return pending(`waiting for ${kind} on ${node}`, {
         code: 'proxmox.task-slow',

@@ -1,6 +1,7 @@
 import { Problem } from '../../../src/core/base/problem.ts'
 import { leftoverRemoval } from '../../../src/core/providers/proxmox/leftover.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -295,7 +296,7 @@ function isComplete(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
 
 function taskOptions(lan: Lan, context: ActionContext): Parameters<ProxmoxApi['change']>[3] {
   return {
-    timeoutMs: context.deadline - lan.clock.now(),
+    timeoutMs: context.deadline - monotonicNow(lan.clock),
     signal: context.signal,
     progress: (text) => context.progress(text),
   }

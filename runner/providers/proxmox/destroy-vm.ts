@@ -1,4 +1,5 @@
 import { Problem } from '../../../src/core/base/problem.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { assertEtcdSurvivesRemoval } from '../../cluster/etcd-gate.ts'
@@ -21,7 +22,7 @@ export const destroyVm: Action<'destroy-vm', Lan> = {
   },
   async apply(step, lan, context) {
     const api = proxmoxApi(lan, step.connection)
-    const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
+    const options = () => ({ timeoutMs: context.deadline - monotonicNow(lan.clock), signal: context.signal })
     const found = await unlockedVm(api, step, lan.clock, context)
     if (found === undefined) return
     if (Number(found.config['protection'] ?? 0) === 1)

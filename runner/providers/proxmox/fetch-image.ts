@@ -1,4 +1,5 @@
 import { Problem } from '../../../src/core/base/problem.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -41,7 +42,7 @@ export const fetchImage: Action<'fetch-image', Lan> = {
         ...(checksum === undefined ? {} : { checksum: checksum.value, 'checksum-algorithm': checksum.algorithm }),
       },
       {
-        timeoutMs: context.deadline - lan.clock.now(),
+        timeoutMs: context.deadline - monotonicNow(lan.clock),
         signal: context.signal,
         progress: (text) => context.progress(text),
       },

@@ -1,6 +1,7 @@
 import { Problem } from '../../../src/core/base/problem.ts'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -24,7 +25,7 @@ export async function vmPower(machine: Machine, lan: Lan): Promise<Power | undef
     isRunning: vm.running,
     start: (context) => powerOn(api, vm, lan, context),
     shutDown(context) {
-      const timeout = Math.max(1, Math.ceil((context.deadline - lan.clock.now()) / 1_000))
+      const timeout = Math.max(1, Math.ceil((context.deadline - monotonicNow(lan.clock)) / 1_000))
       return requestShutdown(api, vm, { timeout }, lan, context)
     },
   }
@@ -34,7 +35,12 @@ export async function vmPower(machine: Machine, lan: Lan): Promise<Power | undef
 export async function powerOn(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: ActionContext): Promise<void> {
   const { signal, deadline } = context
   try {
-    await api.change('POST', `${vmPath(vm)}/status/start`, {}, { timeoutMs: deadline - lan.clock.now(), signal })
+    await api.change(
+      'POST',
+      `${vmPath(vm)}/status/start`,
+      {},
+      { timeoutMs: deadline - monotonicNow(lan.clock), signal },
+    )
   } catch (error) {
     if (!(error instanceof Problem) || !/already running/.test(error.what)) throw error
   }
@@ -62,7 +68,7 @@ async function requestShutdown(
   lan: Lan,
   { signal, deadline }: ActionContext,
 ): Promise<void> {
-  const options = { timeoutMs: deadline - lan.clock.now(), signal }
+  const options = { timeoutMs: deadline - monotonicNow(lan.clock), signal }
   await api.change('POST', `${vmPath(vm)}/status/shutdown`, parameters, options)
   // For an HA-managed VM, the task only queues a request.
   await waitFor(lan.clock, { signal, deadline }, async () =>

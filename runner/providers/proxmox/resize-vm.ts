@@ -1,6 +1,7 @@
 import { Problem } from '../../../src/core/base/problem.ts'
 import { isRecord } from '../../../src/core/base/records.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import { awaitKubelet } from '../../host/kubelet-alive.ts'
@@ -40,7 +41,7 @@ export const resizeVm: Action<'resize-vm', Lan> = {
   async apply(step, lan, context) {
     const api = proxmoxApi(lan, step.connection)
     const vm = await existingVm(api, step, lan.clock, context)
-    const options = () => ({ timeoutMs: context.deadline - lan.clock.now(), signal: context.signal })
+    const options = () => ({ timeoutMs: context.deadline - monotonicNow(lan.clock), signal: context.signal })
     // Check quorum before any change, so that a failed check leaves no pending resize.
     const restarts = step.restart && (await outdatedConfig(api, vm, step)) !== undefined
     const awaitEtcdHealthy = restarts ? await rebootGate(step.machine, lan, context) : undefined
@@ -100,7 +101,7 @@ async function startOrRestore(
     'POST',
     `${vmPath(before)}/config`,
     { cores, sockets, memory, ...(vcpus === undefined ? {} : { vcpus }) },
-    { timeoutMs: context.deadline - lan.clock.now(), signal: context.signal },
+    { timeoutMs: context.deadline - monotonicNow(lan.clock), signal: context.signal },
   )
   const again = await tryStart(api, before, lan, context)
   if (again !== undefined)

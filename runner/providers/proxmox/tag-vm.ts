@@ -1,6 +1,7 @@
 import type { VmFacts } from '../../../src/core/model/facts.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import { tagChanges } from '../../../src/core/providers/proxmox/tags.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { Action } from '../../executor/action.ts'
 import type { ProxmoxVm } from './api.ts'
@@ -57,7 +58,7 @@ export const tagVm: Action<'tag-vm', Lan> = {
       description: [...notes, ...(managed.length === 0 ? [] : [`${RECORD}${managed.join(';')}`])].join('\n'),
       digest: vm.config['digest'],
     }
-    const options = { timeoutMs: context.deadline - lan.clock.now(), signal: context.signal }
+    const options = { timeoutMs: context.deadline - monotonicNow(lan.clock), signal: context.signal }
     try {
       // PUT is synchronous, so a denial arrives as a 403 and not as a failed task.
       await api.change('PUT', `${vmPath(vm)}/config`, config, options)

@@ -2,6 +2,7 @@ import { listNames } from '../../../src/core/base/name-list.ts'
 import { messageOf, Problem, type ProblemFields } from '../../../src/core/base/problem.ts'
 import { conditionOf } from '../../../src/core/model/conditions.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import { uncordon } from '../../cluster/uncordon-node.ts'
 import type { ActionContext } from '../../executor/action.ts'
@@ -43,7 +44,7 @@ export interface EndResult {
  */
 export async function endMaintenance(request: MaintenanceRequest): Promise<EndResult | undefined> {
   const { config, spec, clock } = request
-  const deadline = clock.now() + request.timeoutMs
+  const deadline = monotonicNow(clock) + request.timeoutMs
   const keys = fileKeystore(config.state)
   const record = readMaintenance(keys, spec.name)
   if (record === undefined) return undefined
@@ -119,7 +120,7 @@ async function startMachine(
   const notStarted = (reason: string): MachineResult<StartOutcome> => ({ name, outcome: 'not-started', reason })
   const result = await attempt(session, withinMs, (context) =>
     waitFor(session.clock, { ...context, intervalMs: POLL_INTERVAL_MS, orElse: notStarted }, async () => {
-      const state = await readPower(session, machine, Math.max(0, context.deadline - session.clock.now()))
+      const state = await readPower(session, machine, Math.max(0, context.deadline - monotonicNow(session.clock)))
       if (state.kind === 'host') return startedByUser(session, machine)
       if (state.kind === 'off-limits') return notStarted(state.reason)
       if (state.kind === 'vm' && !isOff(state)) return { name, outcome: 'running' } as const

@@ -2,7 +2,7 @@ import { addAbortListener } from 'node:events'
 import { formatDuration } from '../../../src/core/base/duration.ts'
 import { messageOf, Problem, type ProblemFields } from '../../../src/core/base/problem.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
-import type { Clock } from '../../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../../src/ports/clock.ts'
 import type { RunnerConfig } from '../../config.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -34,7 +34,7 @@ export interface MachineResult<Outcome extends string> {
 export interface Session extends MaintenanceRequest {
   readonly keys: Keystore
   readonly lan: Lan
-  /** In epoch milliseconds. */
+  /** In terms of `monotonicNow`. */
   readonly deadline: number
 }
 
@@ -49,7 +49,7 @@ export function openCluster(
 
 /** A share of the time that is left, so that a stage which hangs leaves time for the later ones. */
 export function shareOfTime({ deadline, clock }: Pick<Session, 'deadline' | 'clock'>, share: number): number {
-  return Math.max(0, Math.round((deadline - clock.now()) * share))
+  return Math.max(0, Math.round((deadline - monotonicNow(clock)) * share))
 }
 
 /**
@@ -74,7 +74,10 @@ export async function attempt<Result>(
     last = text
   }
   try {
-    return await Promise.race([work({ signal, deadline: clock.now() + withinMs, progress: report }), aborted.promise])
+    return await Promise.race([
+      work({ signal, deadline: monotonicNow(clock) + withinMs, progress: report }),
+      aborted.promise,
+    ])
   } catch (error) {
     interrupted.throwIfAborted()
     if (timeout.signal.aborted) return new Problem(timeoutProblem(withinMs, last))

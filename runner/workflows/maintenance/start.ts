@@ -2,6 +2,7 @@ import { instantAt } from '../../../src/core/base/instant.ts'
 import { listNames } from '../../../src/core/base/name-list.ts'
 import { Problem, type ProblemFields } from '../../../src/core/base/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import { lockOutChanges } from '../../state/change-lock.ts'
 import { fileKeystore, type Keystore } from '../../state/keystore.ts'
@@ -62,7 +63,7 @@ interface Surveyed {
  */
 export async function startMaintenance(request: StartRequest): Promise<StartResult> {
   const { config, spec, clock, proxmoxNode } = request
-  const deadline = clock.now() + request.timeoutMs
+  const deadline = monotonicNow(clock) + request.timeoutMs
   const [denied] = siteProblems(spec, undefined, config)
   if (denied !== undefined) throw denied
   assertNotDetached(config, spec)
@@ -230,7 +231,7 @@ async function stopMachine(
     return { name, outcome: 'left-running', reason }
   }
   session.progress(`stopping ${name}`)
-  const until = session.clock.now() + withinMs
+  const until = monotonicNow(session.clock) + withinMs
   const failures = state.kind === 'unknown' ? [state.reason] : []
   if (state.kind === 'vm') {
     const failure = await attempt(session, withinMs, (context) => state.power.shutDown(context))
@@ -238,7 +239,7 @@ async function stopMachine(
     failures.push(failure.what)
   }
   // The guest can still shut itself down if Proxmox is unreachable, or a backup has locked the VM.
-  const leftMs = until - session.clock.now()
+  const leftMs = until - monotonicNow(session.clock)
   if (leftMs > 0) {
     const failure = await attempt(session, leftMs, (context) => powerOffOverSsh(session, machine, context))
     if (!(failure instanceof Problem)) return { name, outcome: 'stopped' }

@@ -3,6 +3,7 @@ import { listNames } from '../../../src/core/base/name-list.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { conditionOf } from '../../../src/core/model/conditions.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { drainNode, isCordoned } from '../../cluster/drain-node.ts'
 import { taintsOf } from '../../cluster/node-mark.ts'
 import type { ActionContext } from '../../executor/action.ts'
@@ -53,7 +54,7 @@ export async function drainNodes(
     return context.progress('not draining, because no other node can take the pods')
   record(drained.filter((node) => !isCordoned(node)).map(({ metadata }) => metadata.name))
   // The drain gives up a little earlier, so that the user gets its reason and not a bare timeout.
-  const timeoutSeconds = Math.floor((0.8 * (context.deadline - lan.clock.now())) / 1_000)
+  const timeoutSeconds = Math.floor((0.8 * (context.deadline - monotonicNow(lan.clock))) / 1_000)
   const results = await Promise.allSettled(
     drained.map(({ metadata: { name: node } }) => {
       const progress = (text: string): void => context.progress(`${node}: ${text}`)

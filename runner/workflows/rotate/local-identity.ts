@@ -5,6 +5,7 @@ import type { ClusterLan } from '../../lan/lan.ts'
 import { rotateIdentity } from './rotate-identity.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import { VERIFY_WITHIN_MS } from '../../../src/core/protocol/deploy-key-event.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { deployKeyFile } from '../../state/file-keys.ts'
 import type { Keystore } from '../../state/keystore.ts'
 
@@ -49,14 +50,14 @@ export async function rotateIdentityLocally(context: LocalIdentityRotation): Pro
     return { state: 'sealed', fresh, files: Object.keys(encrypted.files) }
   }
   const commit = await mirror.fetch()
-  const until = lan.clock.now() + VERIFY_WITHIN_MS
+  const until = monotonicNow(lan.clock) + VERIFY_WITHIN_MS
   for (;;) {
     signal.throwIfAborted()
     const check = await rotateIdentity({ act: 'await-applied', commit, ...task }, lan)
     if (check.kind === 'applied') break
     // A file has been encrypted to the old identity in the meantime.
     if (check.kind === 'stale') return rotateIdentityLocally(context)
-    if (lan.clock.now() > until)
+    if (monotonicNow(lan.clock) > until)
       throw new Problem({
         code: 'rotation.not-applied',
         what: `the engine of ${lan.spec.name} has not applied and decrypted the re-encrypted files${check.kind === 'waiting' && check.message !== undefined ? `: ${check.message}` : ''}`,

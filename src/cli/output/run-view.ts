@@ -13,7 +13,7 @@ export function runView(
     interactive: terminal.interactive && !globals.json,
     columns: terminal.columns,
     write: print,
-    now: () => Date.now(),
+    now: () => performance.now(),
   })
   return {
     ...lines,

@@ -26,7 +26,7 @@ export interface Judgement {
 interface Round {
   /** By commit. */
   readonly memories: ReadonlyMap<string, WatchMemory>
-  /** Epoch milliseconds. */
+  /** Milliseconds on a monotonic clock. */
   readonly now: number
   readonly settlingMs: number
 }

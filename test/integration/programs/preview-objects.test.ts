@@ -133,7 +133,7 @@ test('says which releases the limits on their number and on time leave out', asy
   const names = Array.from({ length: PREVIEW_LIMITS.releases + 2 }, (_, index) => `app-${index}`)
   const files = Object.assign({}, ...names.map((name) => remoteRelease(name, 'https://charts.invalid'))) as Files
   let now = 0
-  const clock = { ...systemClock, now: () => (now += 2 * 60_000) }
+  const clock = { ...systemClock, monotonic: () => (now += 2 * 60_000) }
   const { result } = await preview({ [FILE]: homeSpec() }, files, { clock })
   const reasons = result.releases.map(({ problem }) => problem?.reason)
   expect(reasons.slice(0, 3)).toEqual(['host-denied', 'host-denied', 'time-limit'])

@@ -188,10 +188,10 @@ async function awaitInstallation(
   repository: string,
   page: string,
 ): Promise<void> {
-  const deadline = Date.now() + BROWSER_TIMEOUT_MS
+  const deadline = performance.now() + BROWSER_TIMEOUT_MS
   for (let attempt = 0; !(await isInstalledOn(config, repository)); attempt++) {
     if (attempt === 0) dialog.info(`Waiting for the App to be installed on ${repository}: ${page}`)
-    if (Date.now() > deadline) throw cancelled('the GitHub App was not installed within an hour')
+    if (performance.now() > deadline) throw cancelled('the GitHub App was not installed within an hour')
     await sleep(INSTALLATION_POLL_MS)
   }
 }

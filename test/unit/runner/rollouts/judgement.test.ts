@@ -18,6 +18,7 @@ function story(...first: readonly Rollout[]) {
         isAncestor,
         memories,
         now,
+        monotonicNow: now,
         settlingMs: SETTLING_MS,
       })
       memories = new Map([...judged].map(([key, { memory }]) => [key, memory]))
