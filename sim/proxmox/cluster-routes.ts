@@ -1,4 +1,5 @@
 import { badParameters } from './errors.ts'
+import { isOnline, isQuorate } from './membership.ts'
 import { PARAMETER } from './route.ts'
 import type { Call, Route } from './route.ts'
 import type { Task } from './task.ts'
@@ -43,7 +44,7 @@ export function clusterRoutes(release: Release): readonly Route[] {
           id: 'cluster',
           name: world.cluster,
           nodes: world.nodes.size,
-          quorate: 1,
+          quorate: Number(isQuorate(world)),
           version: world.nodes.size,
         },
         ...[...world.nodes.keys()].map((name, at) => ({
@@ -51,7 +52,7 @@ export function clusterRoutes(release: Release): readonly Route[] {
           id: `node/${name}`,
           name,
           nodeid: at + 1,
-          online: 1,
+          online: Number(isOnline(world, name)),
           local: at === 0 ? 1 : 0,
           ip: `192.0.2.${at + 11}`,
           level: '',
@@ -171,7 +172,7 @@ function resources({ world, access, params }: Call): readonly Record<string, unk
   const vms = [...world.vms.values()]
     .filter((vm) => access.may(`/vms/${vm.vmid}`, ['VM.Audit'], vm.pool))
     .map((vm) => ({
-      ...resourceFields(told.get(vm.vmid)),
+      ...resourceFields(isOnline(world, vm.node) ? told.get(vm.vmid) : undefined),
       id: `qemu/${vm.vmid}`,
       vmid: vm.vmid,
       type: 'qemu',
@@ -183,9 +184,11 @@ function resources({ world, access, params }: Call): readonly Record<string, unk
   const storages = [...world.nodes.keys()].flatMap((node) =>
     world.storages.specs
       .filter(({ storage, disabled }) => disabled !== true && access.may(`/storage/${storage}`, ['Datastore.Audit']))
+      .filter(({ nodes: only }) => only?.includes(node) !== false)
       .map(({ storage }) => {
         const { type, content, total, used, shared } = world.storages.status(node, storage)
         const facts = { id: `storage/${node}/${storage}`, type: 'storage', node, storage, status: 'available' }
+        if (!isOnline(world, node)) return { ...facts, status: 'unknown', plugintype: type, content, shared }
         return { ...facts, plugintype: type, content, maxdisk: total, disk: used, shared }
       }),
   )
@@ -208,20 +211,21 @@ export function taskRow(task: Task): Record<string, unknown> {
 
 /** The nodes, with their figures if the caller has Sys.Audit on them. */
 export function nodeRows(world: World, access: Call['access']): readonly Record<string, unknown>[] {
-  return [...world.nodes.values()].map(({ node, cores, memoryMiB }) => ({
+  return [...world.nodes.values()].map(({ node, cores, memoryMiB, offline = false }) => ({
     id: `node/${node}`,
     type: 'node',
     node,
-    status: 'online',
+    status: offline ? 'offline' : 'online',
     level: '',
-    ...(access.may(`/nodes/${node}`, ['Sys.Audit']) && {
-      maxcpu: cores,
-      cpu: 0.02,
-      maxmem: memoryMiB * MIB,
-      mem: (memoryMiB - world.freeMemoryMiB(node)) * MIB,
-      maxdisk: 100 * 2 ** 30,
-      disk: 5 * 2 ** 30,
-      uptime: Math.floor((world.clock.now() - world.bootedAt) / 1_000),
-    }),
+    ...(!offline &&
+      access.may(`/nodes/${node}`, ['Sys.Audit']) && {
+        maxcpu: cores,
+        cpu: 0.02,
+        maxmem: memoryMiB * MIB,
+        mem: (memoryMiB - world.freeMemoryMiB(node)) * MIB,
+        maxdisk: 100 * 2 ** 30,
+        disk: 5 * 2 ** 30,
+        uptime: Math.floor((world.clock.now() - world.bootedAt) / 1_000),
+      }),
   }))
 }

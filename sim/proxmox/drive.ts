@@ -142,7 +142,7 @@ export async function allocate(
   const { storages, locks, clock, durations } = world
   return locks.hold(storageLock(storage), LOCK_WAIT_MS, async () => {
     await clock.work(parent === undefined ? durations.allocate : durations.linkedClone)
-    const { sizeGiB } = storages.spec(storage)
+    const { sizeGiB } = storages.enabled(storage, vm.node)
     if (storages.usedBytes(vm.node, storage) > sizeGiB * GIB)
       throw failed(`storage '${storage}': no space left on device`)
     const volid = name()

@@ -43,7 +43,7 @@ export const nodeRoutes: readonly Route[] = [
         return [path, ...vlans].some((one) => access.may(one, ['SDN.Audit', 'SDN.Use']))
       }
       const vnets = [...world.vnets.keys()].filter(visible).map((iface) => ({ iface, type: 'vnet', active: 1 }))
-      const { bridges: names, network } = world.node(String(params['node']))
+      const { bridges: names, network, mtu } = world.node(String(params['node']))
       const bridges = names.filter(visible).map((iface) => ({
         iface,
         type: 'bridge',
@@ -54,6 +54,7 @@ export const nodeRoutes: readonly Route[] = [
         autostart: 1,
         bridge_ports: 'eno1',
         priority: 4,
+        ...(mtu !== undefined && { mtu }),
         ...(iface === names[0] && network !== undefined && { ...network, method: 'static' }),
       }))
       const eth = {
@@ -117,7 +118,7 @@ export const nodeRoutes: readonly Route[] = [
     parameters: { content: PARAMETER.optionalText, vmid: PARAMETER.optionalVmid },
     run: ({ world, params }) => {
       world.node(String(params['node']))
-      world.storages.enabled(String(params['storage']))
+      world.storages.enabled(String(params['storage']), String(params['node']))
       return world.storages
         .volumes(world.node(String(params['node'])).node, String(params['storage']))
         .filter(({ content }) => params['content'] === undefined || content === params['content'])
@@ -296,7 +297,7 @@ function downloadUrl({ world, access, params, user }: Call): string {
   }
   const [url, content] = [String(params['url']), String(params['content'])]
   const filename = storedFileName(String(params['filename']))
-  const spec = world.storages.enabled(String(params['storage']))
+  const spec = world.storages.enabled(String(params['storage']), String(params['node']))
   checkTarget(spec, content, filename)
   const expected = expectedChecksum(params)
   const volid = `${spec.storage}:${content}/${filename}`
@@ -333,7 +334,7 @@ function downloadUrl({ world, access, params, user }: Call): string {
 function upload({ world, params, user, file }: Call): string {
   const node = world.node(String(params['node'])).node
   const filename = storedFileName(String(params['filename']))
-  const spec = world.storages.enabled(String(params['storage']))
+  const spec = world.storages.enabled(String(params['storage']), String(params['node']))
   checkTarget(spec, String(params['content']), filename)
   if (file === undefined) throw badParameters({ filename: 'no file in upload' })
   const expected = expectedChecksum(params)

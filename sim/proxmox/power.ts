@@ -147,6 +147,9 @@ function checkHost(world: World, vm: Vm, log: (line: string) => void): void {
     if (/^net\d+$/.test(key) && bridge !== undefined && !node.bridges.includes(bridge) && !world.vnets.has(bridge)) {
       throw new Error(`bridge '${bridge}' does not exist`)
     }
+    const [mtu, bridgeMtu] = [Number(named.get('mtu')), node.mtu ?? 1500]
+    if (node.bridges.includes(bridge ?? '') && mtu > bridgeMtu)
+      throw new Error(`netdev ${key}: MTU '${mtu}' is bigger than the bridge MTU '${bridgeMtu}'`)
     const mapping = named.get('mapping')
     if (/^hostpci\d+$/.test(key) && mapping !== undefined) {
       const known = world.mappings.find(({ id }) => id === mapping)

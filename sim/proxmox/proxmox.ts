@@ -17,6 +17,7 @@ import { clusterRoutes } from './cluster-routes.ts'
 import type { Release } from './cluster-routes.ts'
 import { control } from './control.ts'
 import type { Control } from './control.ts'
+import { checkMembership } from './membership.ts'
 import { memoryMachines } from './memory-machines.ts'
 import { nodeRoutes } from './node-routes.ts'
 import { createPki } from './pki.ts'
@@ -173,6 +174,7 @@ export async function simProxmox(options: SimProxmoxOptions = {}): Promise<SimPr
       params = { ...values, ...found.captured }
       const checked = checkParameters(found.route, params)
       checkNeeds(world, found.route, found.captured, access)
+      checkMembership(world, method, found.route.path, found.captured['node'])
       const { token: user } = access
       const data =
         (await found.route.run({ world, access, user, ...checked, ...(file !== undefined && { file }) })) ?? null

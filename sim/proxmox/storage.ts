@@ -11,6 +11,8 @@ export interface StorageSpec {
   readonly shared?: boolean
   /** The installer disables `local` on a Btrfs system. */
   readonly disabled?: boolean
+  /** The nodes that it is limited to. The others list it as disabled. */
+  readonly nodes?: readonly string[]
 }
 
 /** The installer's default storages with `import` content enabled, plus a ZFS pool. */
@@ -54,10 +56,12 @@ export class Storages {
     return spec
   }
 
-  /** @throws {@link PveError} 500 if the storage does not exist or is disabled. */
-  enabled(storage: string): StorageSpec {
+  /** @throws {@link PveError} 500 if the storage does not exist, is disabled or is limited to other nodes. */
+  enabled(storage: string, node?: string): StorageSpec {
     const spec = this.spec(storage)
     if (spec.disabled === true) throw failed(`storage '${storage}' is disabled`)
+    if (node !== undefined && spec.nodes?.includes(node) === false)
+      throw failed(`storage '${storage}' is not available on node '${node}'`)
     return spec
   }
 
@@ -117,8 +121,8 @@ export class Storages {
   }
 
   status(node: string, storage: string): Record<string, unknown> {
-    const { type, content, sizeGiB, shared, disabled } = this.spec(storage)
-    const enabled = disabled === true ? 0 : 1
+    const { type, content, sizeGiB, shared, disabled, nodes } = this.spec(storage)
+    const enabled = disabled === true || nodes?.includes(node) === false ? 0 : 1
     const total = sizeGiB * GIB
     const used = this.usedBytes(node, storage)
     const facts = { type, content: content.join(','), total, used, avail: total - used, active: enabled, enabled }

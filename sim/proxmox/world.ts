@@ -31,6 +31,12 @@ export interface NodeSpec {
   /** From the node's resolv.conf. A VM without `searchdomain` inherits it. */
   readonly searchDomain?: string
   readonly pci?: readonly PciDevice[]
+  /** The MTU of its bridges, if /etc/network/interfaces sets one. */
+  readonly mtu?: number
+  /** The other nodes cannot reach it. Its guests keep their power state. */
+  readonly offline?: boolean
+  /** Corosync votes; 1 by default. */
+  readonly votes?: number
 }
 
 interface PciDevice {
