@@ -143,6 +143,11 @@ export function destroyVm(world: World, vm: Vm, user: string): string {
       check()
       await world.clock.work(world.durations.destroy)
       for (const volume of world.storages.volumes(vm.node).filter(({ vmid }) => vmid === vm.vmid)) {
+        if (world.faults.strikes('diskNotRemoved', volume.volid)) {
+          const reason = `unable to activate storage '${volume.storage}'`
+          log(`WARN: Could not remove disk '${volume.volid}', check manually: ${reason}`)
+          continue
+        }
         world.storages.remove(volume)
         log(`Logical volume "${volume.volid}" successfully removed.`)
       }

@@ -179,6 +179,7 @@ function resources({ world, access, params }: Call): readonly Record<string, unk
       node: vm.node,
       ...(vm.pool !== undefined && access.may(`/pool/${vm.pool}`, ['Pool.Audit']) && { pool: vm.pool }),
       ...(vm.config.has('lock') && { lock: vm.config.get('lock') }),
+      ...(vm.ha !== undefined && { hastate: vm.ha.state }),
       ...(vm.config.has('tags') && { tags: vm.config.get('tags') }),
     }))
   const storages = [...world.nodes.keys()].flatMap((node) =>

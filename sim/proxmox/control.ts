@@ -1,6 +1,8 @@
 import type { Faults } from '../faults.ts'
 import type { Value } from './config-keys.ts'
 import { allocate } from './drive.ts'
+import { manage, wakeManager } from './ha.ts'
+import { moveVm } from './migrate.ts'
 import { parseProperties, parseSize } from './property.ts'
 import type { StorageSpec } from './storage.ts'
 import type { Task } from './task.ts'
@@ -31,6 +33,12 @@ export interface Control {
   setConfig(vmid: number, values: Readonly<Record<string, Value | undefined>>): void
   /** Changes the power state as the guest or host could, without notifying the machine back end. */
   setRunning(vmid: number, running: boolean): void
+  /** Puts a VM under HA in its present power state. This also clears the HA state `error`. */
+  manageByHa(vmid: number): void
+  /** Resolves with a VM's HA state once the HA manager has nothing left to do for it. */
+  settledHaState(vmid: number): Promise<string | undefined>
+  /** Migrates a VM at once. */
+  migrate(vmid: number, node: string): void
   removeVm(vmid: number): void
   setPool(vmid: number, pool: string): void
   /** Adds a storage, or changes the one with this name. */
@@ -97,7 +105,14 @@ export function control(world: World): Control {
       vm.running = running
       if (running) vm.startedAt = world.clock.now()
       else delete vm.startedAt
+      wakeManager(world, vm)
     },
+    manageByHa: (vmid) => manage(known(vmid)),
+    async settledHaState(vmid) {
+      await known(vmid).ha?.work
+      return known(vmid).ha?.state
+    },
+    migrate: (vmid, node) => moveVm(world, known(vmid), world.node(node).node),
     removeVm: (vmid) => {
       const { node } = known(vmid)
       for (const volume of world.storages.volumes(node).filter((one) => one.vmid === vmid))

@@ -6,6 +6,7 @@ import { checkConfig } from './config-keys.ts'
 import type { Values } from './config-keys.ts'
 import { createVm } from './create.ts'
 import { storagesUsed } from './drive.ts'
+import { haRequest, haStatus } from './ha.ts'
 import { checkKeyPrivileges } from './key-privilege.ts'
 import { parseProperties } from './property.ts'
 import { rebootVm, resetVm, shutdownVm, startVm, stopVm, type PowerParameters } from './power.ts'
@@ -116,7 +117,7 @@ export const qemuRoutes: readonly Route[] = [
       const vm = vmOf(call)
       const agent = /^(1|enabled=1)/.test(String(vm.config.get('agent') ?? ''))
       const status = call.world.summary(vm)
-      return { ...status, qmpstatus: status['status'], ha: { managed: 0 }, ...(agent && { agent: 1 }) }
+      return { ...status, qmpstatus: status['status'], ha: haStatus(vm), ...(agent && { agent: 1 }) }
     },
   },
   power('start', startVm, {
@@ -187,7 +188,8 @@ function power(
     parameters: { ...locks, ...parameters },
     run: (call) => {
       refuseSkipLock(call)
-      return act(call.world, vmOf(call), call.user, call.params)
+      const { world, user, params } = call
+      return haRequest(world, vmOf(call), action, user, params) ?? act(world, vmOf(call), user, params)
     },
   }
 }

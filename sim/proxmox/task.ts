@@ -68,6 +68,8 @@ export class Tasks {
       if (this.#faults.fails(task)) throw new Error('command failed: got signal 9 (simulated)')
       if (this.#faults.before !== undefined) await this.#faults.before(task)
       await work((line) => task.log.push(line))
+      const warnings = task.log.filter((line) => line.startsWith('WARN: ')).length
+      if (warnings > 0) outcome = `WARNINGS: ${warnings}`
     } catch (error) {
       outcome = error instanceof Error ? error.message : String(error)
     }
@@ -77,7 +79,7 @@ export class Tasks {
   #end(task: Task, outcome: string): void {
     if (task.exitstatus !== undefined) return
     task.exitstatus = outcome
-    task.log.push(outcome === 'OK' ? 'TASK OK' : `TASK ERROR: ${outcome}`)
+    task.log.push(/^(OK|WARNINGS: \d+)$/.test(outcome) ? `TASK ${outcome}` : `TASK ERROR: ${outcome}`)
     task.endtime = Math.floor(this.#clock.now() / 1_000)
     this.#running.delete(task.upid)
   }
@@ -96,6 +98,11 @@ export class Tasks {
   /** Newest first. */
   all(): readonly Task[] {
     return [...this.#tasks.values()].toReversed()
+  }
+
+  /** Resolves when the task has ended, and at once if it is stalled. */
+  async waitFor(upid: string): Promise<void> {
+    await this.#running.get(upid)
   }
 
   /** Resolves when no task is running, ignoring stalled ones. */

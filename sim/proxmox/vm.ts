@@ -27,6 +27,18 @@ export interface Vm {
   /** Milliseconds since the epoch. */
   startedAt?: number
   pool?: string
+  /** Present if the HA manager manages the VM. */
+  ha?: HaResource
+}
+
+/** A VM's entry in the HA manager, as in the recorded responses of a Proxmox VE 9.2 cluster. */
+export interface HaResource {
+  requested: 'started' | 'stopped'
+  state: 'started' | 'request_stop' | 'stopped' | 'migrate' | 'error'
+  /** The timeout of the last stop request in seconds. 0 cuts the power at once. */
+  stopTimeout?: number
+  /** Set while the manager works on the VM. */
+  work?: Promise<void>
 }
 
 export const memoryMiB = (vm: Vm): number =>

@@ -20,6 +20,7 @@ export type ProxmoxFault =
   | 'lockTimeout'
   | 'taskFails'
   | 'hungShutdown'
+  | 'diskNotRemoved'
 
 export interface NodeSpec {
   readonly node: string
@@ -73,6 +74,9 @@ export const DURATIONS = {
   download: 20_000,
   upload: 2_000,
   config: 60,
+  migrate: 5_000,
+  /** One round of the HA manager. */
+  haRound: 10_000,
   /** Between two broadcasts of pvestatd. */
   broadcast: 10_000,
 }
