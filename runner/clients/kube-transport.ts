@@ -6,6 +6,7 @@ import { messageOf, Problem } from '../../src/core/base/problem.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import { redact, redactStart } from '../../src/secrets/redact.ts'
 import { httpsAgent, type Dial, type ServerTrust } from './https-agent.ts'
+import { repeatRead } from './repeat-read.ts'
 
 /** The API server itself times a request out after 60 s. */
 const RESPONSE_TIMEOUT_MS = 65_000
@@ -39,6 +40,11 @@ export function hasStatus(error: unknown, status: number): boolean {
   return error instanceof KubeApiError && error.status === status
 }
 
+/** No response, or a failure of the server rather than a rejection of the request. */
+function isServerFailure(error: unknown): boolean {
+  return error instanceof KubeApiError && (error.status === 0 || error.status >= 500)
+}
+
 export interface KubeCredentials {
   readonly clientCertificate?: NonNullable<ServerTrust['clientCertificate']>
   readonly token?: string
@@ -62,7 +68,10 @@ export interface RawResponse {
 }
 
 export interface KubeTransport {
-  /** @throws KubeApiError for a status of 300 or more, or no response. */
+  /**
+   * Repeats a GET that failed in passing.
+   * @throws KubeApiError for a status of 300 or more, or no response.
+   */
   send(context: RequestContext): Promise<ResponseContext>
   /**
    * Sends a request once and returns any response, so that no error can quote its body.
@@ -121,6 +130,22 @@ export function kubeTransport(access: KubeAccess, dial: Dial, clock: Clock): Kub
     }
   }
 
+  async function sendUntilAdmitted(context: RequestContext, signal: AbortSignal): Promise<ResponseContext> {
+    const isEviction = context.getHttpMethod() === 'POST' && context.getUrl().endsWith('/eviction')
+    for (let attempt = 0; ; attempt++) {
+      const { status, body } = await sendOnce(context, signal)
+      if (status < 300) return new ResponseContext(status, {}, new SelfDecodingBody(Promise.resolve(body)))
+      // Neither status has an effect, so any request can be repeated. For an eviction, 429 is the result.
+      const delay = status === 403 || (status === 429 && !isEviction) ? RETRY_DELAYS_MS[attempt] : undefined
+      const { message } = parseBody(body.toString('utf8'))
+      const reason = typeof message === 'string' ? message : `HTTP ${status}`
+      const failure = new KubeApiError(status, `${describe(context)}: ${redactStart(reason, 1_000)}`)
+      const explained = access.explain?.(failure)
+      if (delay === undefined || explained !== undefined) throw explained ?? failure
+      await clock.sleep(delay, signal)
+    }
+  }
+
   const signalOf = (context: RequestContext): AbortSignal =>
     AbortSignal.any([lifetime.signal, context.getSignal() ?? lifetime.signal])
 
@@ -129,19 +154,8 @@ export function kubeTransport(access: KubeAccess, dial: Dial, clock: Clock): Kub
     exchange: (context) => sendOnce(context, signalOf(context)),
     async send(context) {
       const signal = signalOf(context)
-      const isEviction = context.getHttpMethod() === 'POST' && context.getUrl().endsWith('/eviction')
-      for (let attempt = 0; ; attempt++) {
-        const { status, body } = await sendOnce(context, signal)
-        if (status < 300) return new ResponseContext(status, {}, new SelfDecodingBody(Promise.resolve(body)))
-        // Neither status has an effect, so any request can be repeated. For an eviction, 429 is the result.
-        const delay = status === 403 || (status === 429 && !isEviction) ? RETRY_DELAYS_MS[attempt] : undefined
-        const { message } = parseBody(body.toString('utf8'))
-        const reason = typeof message === 'string' ? message : `HTTP ${status}`
-        const failure = new KubeApiError(status, `${describe(context)}: ${redactStart(reason, 1_000)}`)
-        const explained = access.explain?.(failure)
-        if (delay === undefined || explained !== undefined) throw explained ?? failure
-        await clock.sleep(delay, signal)
-      }
+      const send = (): Promise<ResponseContext> => sendUntilAdmitted(context, signal)
+      return context.getHttpMethod() === 'GET' ? await repeatRead(clock, send, isServerFailure, signal) : await send()
     },
     async close() {
       lifetime.abort()

@@ -8,6 +8,7 @@ import { Problem } from '../../src/core/base/problem.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { WIRE_LIMITS } from '../../src/core/protocol/wire.ts'
+import { repeatRead } from '../clients/repeat-read.ts'
 import { isSudoProblem } from '../clients/ssh/sudo.ts'
 import { isEgressOutdated } from '../host/egress/values.ts'
 import { inspectGpus } from '../host/gpu/inspect.ts'
@@ -45,10 +46,12 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
   const { facts } = lan.distribution
   const device = facts.tailnetInterface(spec)
   try {
-    const result = await tryScript(lan, target, HOST_FACTS, {
-      timeoutMs: INSPECT_TIMEOUT_MS,
-      parameters: { TAILNET: device ?? '' },
-    })
+    const result = await repeatRead(
+      lan.clock,
+      () =>
+        tryScript(lan, target, HOST_FACTS, { timeoutMs: INSPECT_TIMEOUT_MS, parameters: { TAILNET: device ?? '' } }),
+      isConnectionFailure,
+    )
     // Partial output from a failing host would look like a freshly installed one.
     if (result.exit !== 0) return UNREACHABLE
     const { address, port, user } = target
@@ -80,7 +83,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
       ...(!isInAnotherCluster(reported) &&
       !isLeaving &&
       (machine.gpus?.driver === 'host' || usesOperatorDriver(machine) || usesHostToolkit(spec, machine))
-        ? { gpu: (await inspectGpus(target, lan)).gpu }
+        ? { gpu: (await repeatRead(lan.clock, () => inspectGpus(target, lan), isConnectionFailure)).gpu }
         : {}),
       // Another cluster's certificates are not Slipway's concern.
       ...(isInAnotherCluster(reported)
@@ -98,6 +101,10 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
     if (error instanceof Problem && !FORMAT_PROBLEMS.has(error.code)) return UNREACHABLE
     throw error
   }
+}
+
+function isConnectionFailure(error: unknown): boolean {
+  return error instanceof Problem && (error.code === 'ssh.lost' || error.code === 'ssh.unreachable')
 }
 
 async function requirementFacts(target: SshTarget, lan: Lan): Promise<Pick<HostFacts, 'requirements'>> {

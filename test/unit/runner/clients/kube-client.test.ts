@@ -146,6 +146,14 @@ test('retries a deferred request and reports the reason for a rejected one', asy
   await kube.close()
 })
 
+test.each(['closedConnection', 'serverError'])('repeats a read after %s, but not a write', async (fault) => {
+  await using started = await startedCluster({ faults: { [fault]: { match: '/configmaps', calls: [1, 2, 4] } } })
+  const kube = clientOf(started)
+  expect(await kube.list('v1', 'ConfigMap', { namespace: 'kube-system' })).not.toEqual([])
+  await expect(kube.create(configMap('cups', {}, 'default'))).rejects.toMatchObject({ retry: 'now' })
+  await kube.close()
+})
+
 test('repeats an apply whose response was lost, with the same result', async () => {
   await using started = await startedCluster({
     faults: { timeoutAfterEffect: { match: 'configmaps/cups', calls: [1] } },

@@ -259,6 +259,24 @@ test('treats a cluster as destroyed if an optional host is offline or in another
   expect(await seen(true, ours)).toHaveProperty('apiSilent')
 })
 
+test.each([
+  ['a lost connection', 'ssh.lost', 1, 0, { reachable: true, calls: 2 }],
+  ['a lasting failure', 'ssh.unreachable', 9, 0, { reachable: false, calls: 3 }],
+  ['a timeout', 'ssh.unreachable', 1, 10_000, { reachable: false, calls: 1 }],
+  ['a refused login', 'ssh.login', 1, 0, { reachable: false, calls: 1 }],
+])('repeats the inspection of a host only if that can help: %s', async (_, code, failures, takesMs, expected) => {
+  let calls = 0
+  const run = async () => {
+    calls += 1
+    if (calls <= failures) throw new Problem({ code, what: 'failed', retry: 'now' })
+    return { exit: 0, stdout: '', stderr: '' }
+  }
+  const spec = homeSpec({ machines: [host('other')] })
+  const clock = { now: () => calls * takesMs, sleep: async () => undefined }
+  const lan = { spec, remote: { run }, clock, distribution: kubeadm } as unknown as Lan
+  expect({ reachable: (await hostFacts(spec, host('laptop'), lan))?.reachable, calls }).toEqual(expected)
+})
+
 test('ignores an invalid date reported by a host', async () => {
   const told = async (stdout: string) => {
     const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
