@@ -16,6 +16,9 @@ import { machineFacts, providerFacts, readInventories } from './provider-facts.t
 import { withPins } from '../host/host-names.ts'
 import { bucketAddress } from '../../src/core/model/runner-policy.ts'
 import { hasJoined } from '../../src/core/model/membership.ts'
+import { apiOutage } from '../../src/core/model/observations.ts'
+import { mayBeInCluster } from '../../src/core/planning/context.ts'
+import { providerOf } from '../../src/core/providers/index.ts'
 
 /** Hosts inspected at once. Matches the executor's limit on parallel steps. */
 const PARALLEL_HOSTS = 16
@@ -73,7 +76,23 @@ export async function gatherFacts(spec: ClusterSpec, lan: ClusterLan, before?: F
     ...backupFacts(spec, lan),
     artifacts: lan.keys.artifacts(),
   }
-  return withFormerHosts(spec, before, withEarlierDumps(now, before), hosts)
+  return withFormerHosts(spec, before, withEarlierDumps({ ...now, ...lastSeen(spec, now, before) }, before), hosts)
+}
+
+/** Dropped once every control plane is known to be gone, so that it is never taken for the cluster that replaces it. */
+function lastSeen(spec: ClusterSpec, now: Facts, before: Facts | undefined): Pick<Facts, 'lastSeen'> {
+  if (before === undefined || apiOutage(now) === undefined) return {}
+  const mayRemain = (machine: Machine): boolean => {
+    const host = now.machines[machine.name]?.host
+    return mayBeInCluster(now, { machine, presence: providerOf(machine).presence(now, machine), ...(host && { host }) })
+  }
+  if (!spec.machines.some((machine) => machine.role === 'control-plane' && mayRemain(machine))) return {}
+  const { takenAt: at, kubernetes, gitops } = before
+  if (kubernetes === undefined) return before.lastSeen === undefined ? {} : { lastSeen: before.lastSeen }
+  if (gitops === undefined) return { lastSeen: { at, kubernetes } }
+  // The status is free text, which the app redacts only in current facts.
+  const { status: _, ...engine } = gitops
+  return { lastSeen: { at, kubernetes, gitops: engine } }
 }
 
 /** An outage must not make a bare version fall back to the catalogue's default. */

@@ -2,7 +2,7 @@ import { resolveVersions } from '../../../src/blueprint/versions.ts'
 import { canonical } from '../../../src/core/base/canonical.ts'
 import type { Facts } from '../../../src/core/model/facts.ts'
 import { ADDRESSES_RESOLVED, PLANNED_WHILE_UNREACHABLE, VERSIONS_CHANGED } from '../../../src/core/model/job.ts'
-import type { Plan } from '../../../src/core/model/plan.ts'
+import { API_UNREACHABLE, type Plan } from '../../../src/core/model/plan.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { RunnerConfig } from '../../config.ts'
@@ -14,6 +14,7 @@ import { secondCluster } from './second-cluster.ts'
 import { stillNeeded } from './still-needed.ts'
 import { checkHostNames, withHostAddresses } from '../../../src/core/planner/hosts/names.ts'
 import { detachedProblem } from '../../../src/core/model/detached.ts'
+import { apiOutage, observeCluster } from '../../../src/core/model/observations.ts'
 
 /**
  * Returns the part of an accepted plan to run on the machines in their current state, or the reason to run nothing. The
@@ -30,10 +31,14 @@ export function revalidatePlan(
   if (unusable !== undefined) return { refusal: new Problem(unusable) }
   if (resolved !== spec) return { refusal: addressesResolved(spec.name) }
   if (resolveVersions(spec, observed) !== spec) return { refusal: versionsChanged(spec.name) }
-  const fresh = planCluster(spec, blueprint, observed)
+  // A run may itself have stopped the API before it was interrupted, so it is compared with more than the repairs.
+  const { lastSeen: _, ...current } = observed
+  const fresh = planCluster(spec, blueprint, plan.repairsOnly === true ? observed : current)
+  // The repairs were made before an interruption, and the last step waits for the API.
+  if (fresh.problems.some(({ code }) => code === API_UNREACHABLE)) return { plan, notes: [] }
   const second = fresh.plan === undefined ? undefined : secondCluster(plan, fresh.plan, observed)
   const moved = changedMachines(plan, fresh, second)
-  const reachableAgain = facts.apiSilent === true && observed.kubernetes !== undefined
+  const reachableAgain = apiOutage(facts) !== undefined && observeCluster(observed).state === 'present'
   if (reachableAgain && (moved !== undefined || hasNewSteps(plan, fresh.plan)))
     return { refusal: plannedWhileUnreachable(spec.name) }
   if (moved !== undefined) return { refusal: new Problem(moved) }

@@ -18,6 +18,7 @@ import { type ClusterKey, DETECT_DRIFT } from '../tasks/cluster-tasks.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
 import { isApplied } from '../status/current-drift.ts'
 import { scheduleWatch, WATCH_CLUSTER } from '../tasks/watch-tasks.ts'
+import { wasCreated } from '../../core/model/observations.ts'
 
 /** Compares a cluster's newest facts with its applied spec, and stores the result with a summary of the spec. */
 export const detectDriftTask: TaskDefinition<ClusterKey> = {
@@ -55,7 +56,7 @@ export const detectDriftTask: TaskDefinition<ClusterKey> = {
 
 /** False for facts from before the last run ended, and for a spec from before the app whose cluster was never built. */
 function isComparable({ wanted }: ClusterDocument, job: JobDocument | undefined, facts: FactsDocument): boolean {
-  if (wanted?.asked === 0) return facts.facts.kubernetes !== undefined || facts.facts.apiSilent === true
+  if (wanted?.asked === 0) return wasCreated(facts.facts)
   return job === undefined || job.fence === 0 || facts.receivedAt >= job.since
 }
 

@@ -11,6 +11,7 @@ import {
 import { PLANNER } from '../../core/model/plan.ts'
 import type { ProblemFields } from '../../core/base/problem.ts'
 import type { ClusterDocument, DesiredState, FactsDocument, JobDocument } from '../state/documents.ts'
+import { observeCluster } from '../../core/model/observations.ts'
 
 /** The inputs of {@link decideNextJob}. */
 export interface ClusterState {
@@ -41,6 +42,8 @@ export type JobAction =
   | { readonly kind: 'end'; readonly current: JobDocument; readonly job: Job }
   /** Plan the active job again under the same ID. */
   | ({ readonly kind: 'replan'; readonly current: JobDocument } & PlanInputs)
+  /** A repair has brought the API back. Plan what it had to leave out, and create a job if anything is left. */
+  | ({ readonly kind: 'follow-up'; readonly current: JobDocument } & PlanInputs)
   | ({ readonly kind: 'create'; readonly supersedes: JobDocument | undefined } & PlanInputs)
 
 export interface JobDecision {
@@ -70,7 +73,12 @@ export function needsFacts(state: PartialState): boolean {
   if (desired === undefined || cluster.orphaned) return false
   if (current === undefined) return desired.asked > (cluster.served ?? 0)
   if (current.job.state === 'running') return isInterrupted(state)
-  return isActive(current.job) || current.asked < desired.asked || stoppedForOutdatedFacts(current.job)
+  return (
+    isActive(current.job) ||
+    current.asked < desired.asked ||
+    stoppedForOutdatedFacts(current.job) ||
+    isFinishedRepair(current)
+  )
 }
 
 /** True if an interrupted job was planned by another release, so the decision depends on the runners' versions. */
@@ -109,6 +117,8 @@ function decideAction({ cluster, current, facts, now }: ClusterState, unlessDeci
     return { kind: 'end', current: active, job: { order, state: 'cancelled', by, progress: noProgress } }
   }
   if (current && !active && current.asked >= desired.asked) {
+    if (isFinishedRepair(current) && facts !== undefined && observeCluster(facts.facts).state === 'present')
+      return { kind: 'follow-up', current, desired, decidedFrom: inputsDigest(desired, facts.hash) }
     const hasNewFacts = facts !== undefined && facts.hash !== current.job.order.factsHash
     if (!(stoppedForOutdatedFacts(current.job) && hasNewFacts)) return { kind: 'link', current }
   }
@@ -136,6 +146,10 @@ export function inputsDigest(desired: DesiredState, factsHash: string | undefine
 
 function isActive({ state }: Job): boolean {
   return state === 'queued' || state === 'waiting' || state === 'running'
+}
+
+function isFinishedRepair({ job, plan }: JobDocument): boolean {
+  return job.state === 'succeeded' && plan?.repairsOnly === true
 }
 
 function hasNoLease({ cluster: { lease }, now }: PartialState): boolean {

@@ -105,9 +105,16 @@ async function applyDecision(
       const order = { ...job.order, createdAt, expiresAt }
       return replaceJob(app, current, { ...job, order }, now, { plan, decidedFrom, turnsAt })
     }
+    case 'follow-up':
     case 'create': {
-      const { desired, decidedFrom, supersedes } = action
+      const { desired, decidedFrom } = action
+      const supersedes = action.kind === 'create' ? action.supersedes : undefined
       const planned = await planJob(app, { ...inputs, id: context.newId, desired, started: false }, now)
+      if (action.kind === 'follow-up' && planned.job.state === 'succeeded' && action.current.plan !== undefined) {
+        // The repair was all that the cluster needed.
+        const { repairsOnly: _, ...plan } = action.current.plan
+        return replaceJob(app, action.current, action.current.job, now, { plan, decidedFrom, turnsAt: undefined })
+      }
       const log = { chunks: 0, characters: 0, dropped: 0 }
       const created: JobDocument = { repo, ...planned, asked: desired.asked, fence: 0, decidedFrom, log, since: now }
       const resolves = context.current ? await handOver(app, context.current, facts?.facts) : []

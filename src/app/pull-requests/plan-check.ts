@@ -69,6 +69,18 @@ export function buildCheck(
       annotations: [],
     }
   }
+  // Without an earlier observation nothing can be rejected, so the spec has not been checked against the cluster.
+  const unchecked = planned.filter(({ derived: { plan } }) => plan?.apiUnreachable && !plan.apiUnreachable.lastSeenAt)
+  if (unchecked.length > 0) {
+    const waiting = unchecked.map(({ cluster }) => cluster).join(', ')
+    return {
+      ...base,
+      state: 'pending',
+      title: shorten(`Waiting for the Kubernetes API: ${waiting}`, MAX_TITLE_CHARACTERS),
+      summary: 'The plan is incomplete. Slipway plans again when the API responds.',
+      annotations: [],
+    }
+  }
   if (pending.length > 0) {
     const previewed = [...new Set(pending.map(({ cluster }) => cluster))].join(', ')
     return {
@@ -83,10 +95,13 @@ export function buildCheck(
   // A dry run can be wrong, for example about a change that is merged with another, so it only warns.
   const rejected = [...rendered.values()].reduce((sum, result) => sum + rejectionsIn(result), 0)
   const warning = rejected === 0 ? '' : `, but a dry run rejects ${count(rejected, 'object')}`
+  const extent = planned.some(({ derived }) => derived.plan?.apiUnreachable)
+    ? ' in part, without the Kubernetes API'
+    : ''
   const title =
     names.length === 0
       ? 'No cluster changes'
-      : `Planned${deletions === undefined ? '' : ', with approved deletions'}${warning}: ${names.join(', ')}`.slice(
+      : `Planned${extent}${deletions === undefined ? '' : ', with approved deletions'}${warning}: ${names.join(', ')}`.slice(
           0,
           MAX_TITLE_CHARACTERS,
         )

@@ -7,6 +7,7 @@ import type { App } from '../app.ts'
 import { permanentProblem } from '../permanent-problem.ts'
 import { type ClusterDocument, keys } from '../state/documents.ts'
 import { readClusterFile } from './derive-cluster.ts'
+import { wasCreated } from '../../core/model/observations.ts'
 
 /**
  * The changes to mirrors, keys and packages that no run has been allowed to apply yet. They are compared with the last
@@ -22,7 +23,7 @@ export async function unapprovedRootChanges(
   const document = (await app.store.get<ClusterDocument>(keys.cluster(info, spec.name)))?.value
   const commit = document && acceptedCommit(document)
   if (commit !== undefined) return rootAccessChanges(await specAt(app, info, commit, spec.name), spec)
-  return facts?.kubernetes !== undefined || facts?.apiSilent === true ? rootAccessChanges(undefined, spec) : []
+  return facts !== undefined && wasCreated(facts) ? rootAccessChanges(undefined, spec) : []
 }
 
 /** A spec that predates Slipway's installation, or that a release without this record has run, counts as accepted. */

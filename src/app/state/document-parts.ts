@@ -65,6 +65,8 @@ export const StoredPlan = z.object({
   cluster: z.string(),
   digest: z.string(),
   detached: z.literal(true).exactOptional(),
+  apiUnreachable: z.object({ lastSeenAt: z.string().exactOptional() }).exactOptional(),
+  repairsOnly: z.literal(true).exactOptional(),
   steps: z.array(
     z.object({
       id: z.string(),

@@ -15,7 +15,7 @@ import { describeDifference, type Difference } from '../../core/model/drift.ts'
 import type { Facts } from '../../core/model/facts.ts'
 import type { AppList } from '../../core/model/health.ts'
 import type { Job } from '../../core/model/job.ts'
-import type { Plan } from '../../core/model/plan.ts'
+import { API_UNREACHABLE, type Plan } from '../../core/model/plan.ts'
 import type { ProblemFields } from '../../core/base/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { headline } from '../../core/report/plan-summary.ts'
@@ -46,6 +46,11 @@ import { describeDetached } from '../../core/model/detached.ts'
 import type { UpdatesStatus } from '../../core/protocol/wire.ts'
 import { updatesNotices } from '../../core/unattended/status.ts'
 import { rootAccessNotes } from '../../core/policy/root-access.ts'
+import { apiOutage } from '../../core/model/observations.ts'
+import { outageProblem } from '../../core/planner/outage.ts'
+
+const WITHOUT_RUNNER =
+  'If a runner serves this repository, run this command on its machine, open the dashboard, or comment `/slipway status` on a pull request.'
 
 export const status: CommandSpec<StatusOptions> = {
   arguments: '[cluster...]',
@@ -69,7 +74,7 @@ export const status: CommandSpec<StatusOptions> = {
     if (!readsApi && (options.database !== undefined || adminUrl(options, terminal) !== undefined)) return fromApp(call)
     const workspace = await openWorkspace(globals, terminal)
     const clusters = await readClusters(workspace, args)
-    const config = await requireRunnerConfig(workspace.copy.root, globals, terminal)
+    const config = await requireRunnerConfig(workspace.copy.root, globals, terminal, WITHOUT_RUNNER)
     if (options.watch === true) {
       const spec = await readCluster(workspace, onlyCluster(clusters))
       return (await import('../status/watch.ts')).watchCluster(call, spec, config)
@@ -138,6 +143,9 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
     return { cluster, facts, ...backupInfo, problems: [unknownState(unobserved)] }
   const unread = facts.imported?.problem
   if (unread !== undefined) return { cluster, facts, problems: [{ ...unread, retry: 'later' }] }
+  const outage = apiOutage(facts)
+  const isReported = planned.problems.some(({ code }) => code === API_UNREACHABLE)
+  const unreachable = outage === undefined || isReported ? [] : [outageProblem(cluster, outage)]
   const drift = unknown === undefined ? await liveDrift(spec, facts, config) : undefined
   return {
     cluster,
@@ -150,7 +158,7 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
     ...(await recordedUpdates(spec, config)),
     planOnlyNotes: rootAccessNotes(spec, true),
     ...(drift && { drift }),
-    problems: [...planned.problems, ...(failure === undefined ? [] : [failure])],
+    problems: [...planned.problems, ...unreachable, ...(failure === undefined ? [] : [failure])],
   }
 }
 

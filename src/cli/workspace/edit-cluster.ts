@@ -17,6 +17,8 @@ import { findRunnerConfig } from './runner-file.ts'
 import { jobDenials, siteDenials } from '../../core/policy/runner-denials.ts'
 import type { Denial } from '../../core/model/runner-policy.ts'
 import { describeDenial, linesToAllow } from '../../core/report/denials.ts'
+import { gitLine } from '../../forge/local/git.ts'
+import { clusterFile, yamlNames } from '../../core/spec/layout.ts'
 
 export interface EditOptions {
   readonly facts?: string
@@ -91,22 +93,34 @@ export async function editCluster(
   return 0
 }
 
+const NOT_INSPECTED =
+  'the file is valid, but no machines were inspected, so the effect is unknown; the plan of a pull request shows it'
+
+/** A cluster whose file is committed may be running, and a plan without facts would call it new. */
+async function isCommitted({ copy }: Workspace, cluster: string): Promise<boolean> {
+  if (!copy.underGit) return false
+  return (
+    (await gitLine(copy.root, 'ls-tree', '--name-only', 'HEAD', '--', ...yamlNames(clusterFile(cluster)))) !== undefined
+  )
+}
+
 /** The file is written by now, so a cluster that cannot be inspected does not fail the command. */
 async function planHeadline(
   call: Call<EditOptions>,
-  { copy }: Workspace,
+  workspace: Workspace,
   spec: ClusterSpec,
   beyond: BeyondPlan,
 ): Promise<{ readonly summary: string; readonly denials?: readonly Denial[]; readonly runnerFile?: string }> {
   let site = {}
   try {
-    const config = await findRunnerConfig(copy.root, call.globals, call.terminal)
+    const config = await findRunnerConfig(workspace.copy.root, call.globals, call.terminal)
     // The runner does not inspect an address that it may not reach, and then there is no plan to check.
     if (config !== undefined) site = { denials: siteDenials(spec, undefined, config), runnerFile: config.file }
     const source = factsSource(call.options.facts, config, call.terminal)
     const facts = await readPlanFacts(source, spec)
     const { plan, problems } = planWithFacts(spec, facts)
     if (plan === undefined) return { ...site, summary: `no plan: ${problems.map(({ what }) => what).join('; ')}` }
+    if (source.from === 'none' && (await isCommitted(workspace, spec.name))) return { ...site, summary: NOT_INSPECTED }
     const summary = headline(plan, beyond)
     return {
       ...site,

@@ -58,15 +58,22 @@ async function assertUntracked(root: string, file: string): Promise<void> {
   })
 }
 
-/** @throws Problem `runner.no-config`, `runner.config-in-git` */
-export async function requireRunnerConfig(root: string, globals: Globals, terminal: Terminal): Promise<RunnerConfig> {
+/**
+ * @param alternative - How to get the same result from an existing runner.
+ * @throws Problem `runner.no-config`, `runner.config-in-git`
+ */
+export async function requireRunnerConfig(
+  root: string,
+  globals: Globals,
+  terminal: Terminal,
+  alternative = 'If a runner serves this repository, run this command on its machine.',
+): Promise<RunnerConfig> {
   const config = await findRunnerConfig(root, globals, terminal)
   if (config !== undefined) return config
   throw new Problem({
     code: 'runner.no-config',
     what: `no ${RUNNER_FILE} found in ${root}; it defines how this machine reaches your network and what it may do there`,
-    remedy:
-      'Copy runner.example.yaml, which `slipway init` writes, to runner.yaml and fill it in, or pass --config FILE. For an existing cluster, `slipway import cluster` writes the file.',
+    remedy: `${alternative} Only if this machine is to be the runner, pass --config FILE, or copy runner.example.yaml, which \`slipway init\` writes, to runner.yaml and fill it in. For a cluster that Slipway did not build, \`slipway import cluster\` writes the file.`,
     retry: 'never',
   })
 }

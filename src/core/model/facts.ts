@@ -9,8 +9,8 @@ import type { Retention } from './retention.ts'
 
 /**
  * The observed state of one cluster, as last reported by a runner. It holds only allow-listed fields: no counters,
- * usage (except in `capacity` and `health`) or secrets. An absent field was either not inspected or not found.
- * `machines` has every machine of the spec that was inspected.
+ * usage (except in `capacity` and `health`) or secrets. An absent field was either not inspected or not found; see
+ * `observations.ts`. `machines` has every machine of the spec that was inspected.
  */
 export interface Facts {
   readonly cluster: string
@@ -60,6 +60,8 @@ export interface Facts {
   readonly detached?: { readonly since: Instant }
   /** With `apiSilent`: what the cluster ran when its API last responded. */
   readonly lastVersions?: RunningVersions
+  /** With `apiSilent`, on a cluster that Slipway builds: what this runner last read from the API. */
+  readonly lastSeen?: LastSeen
   readonly gitops?: GitopsFacts
   /** Present if the spec is of an imported cluster, or the runner has recorded one under this name. */
   readonly imported?: ImportedFacts
@@ -67,6 +69,13 @@ export interface Facts {
   readonly backup?: BackupFacts
   /** The SHA-256 of fetched manifests and charts by URL, pinned on first use. */
   readonly artifacts: Readonly<Record<string, string>>
+}
+
+/** It may be outdated, so it can reject a spec and identify nodes, but no change to the cluster is derived from it. */
+export interface LastSeen {
+  readonly at: Instant
+  readonly kubernetes: KubernetesFacts
+  readonly gitops?: GitopsFacts
 }
 
 export interface ImportedFacts {

@@ -1,12 +1,16 @@
 import { digest } from '../base/canonical.ts'
 import { type Impact, type PlannedStep, type Step, stepDefinition } from './step.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
+import type { Instant } from '../base/instant.ts'
 
 /**
  * Version of the planning rules. The app and the runner must have the same one. Raise it in any release that can compute a
  * different digest from the same spec and facts.
  */
 export const PLANNER = 5
+
+/** There is no plan, because the API of a cluster that was running is unreachable and no step could bring it back. */
+export const API_UNREACHABLE = 'plan.api-unreachable'
 
 /** Something that the plan destroys permanently. */
 export interface Destruction {
@@ -33,7 +37,7 @@ export interface MachineImpact {
   readonly summary: string
 }
 
-/** The changes to make to a cluster. It has no timestamps, so the same inputs give the same bytes. */
+/** The changes to make to a cluster. It does not depend on the time of planning, so the same inputs give the same bytes. */
 export interface Plan {
   readonly planner: number
   readonly cluster: string
@@ -45,6 +49,10 @@ export interface Plan {
   readonly notes?: readonly string[]
   /** The cluster was detached, so the plan is empty whatever the spec says. */
   readonly detached?: true
+  /** The cluster's API could not be read, so the plan is incomplete. */
+  readonly apiUnreachable?: { readonly lastSeenAt?: Instant }
+  /** With `apiUnreachable`: the steps only try to bring the API back. The rest is planned once it responds. */
+  readonly repairsOnly?: true
   /** SHA-256 over the spec, the steps and what is destroyed. It covers no human-readable text. */
   readonly digest: string
 }

@@ -10,6 +10,7 @@ import type { PlanDraft } from '../planning/draft.ts'
 import { initIds } from './nodes.ts'
 import type { ClusterContext } from '../planning/context.ts'
 import { describeValues } from '../gitops/values.ts'
+import { wasCreated } from '../model/observations.ts'
 
 /** Applies and removes the components that the runner owns: the CNI, and CRDs that other components need. */
 export function planComponents(context: ClusterContext, draft: PlanDraft): void {
@@ -80,7 +81,7 @@ export function componentNotes(context: ClusterContext): readonly string[] {
 
 /** The advisories that stop a cluster from being created. */
 export function checkAdvisories({ blueprint, facts }: ClusterContext): readonly ProblemFields[] {
-  if (facts.kubernetes !== undefined || facts.apiSilent === true) return []
+  if (wasCreated(facts)) return []
   return (blueprint.advisories ?? []).flatMap(({ code, what, remedy }) =>
     code === undefined ? [] : [{ code, what, remedy: `${remedy}.`, retry: 'never' } as const],
   )

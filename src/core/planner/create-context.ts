@@ -8,6 +8,7 @@ import { infrastructures, providerOf } from '../providers/index.ts'
 import type { BuiltSpec, Machine } from '../spec/cluster-spec.ts'
 import type { LeavingMachine, MachineView, PlanContext } from '../planning/context.ts'
 import { isInAnotherCluster, isInNoCluster } from '../model/membership.ts'
+import { wasCreated } from '../model/observations.ts'
 
 export function createPlanContext(spec: BuiltSpec, blueprint: Blueprint, facts: Facts): PlanContext {
   const machines = spec.machines.map((machine) => createView(spec, facts, machine))
@@ -104,7 +105,7 @@ function isManagedNode(name: string, { kubernetes, machines }: Facts): boolean {
 
 /** Includes hosts whose join was interrupted or whose Node was deleted, because they may still be etcd members. */
 function joinedHosts(facts: Facts): readonly string[] {
-  if (facts.kubernetes === undefined && facts.apiSilent !== true) return []
+  if (!wasCreated(facts)) return []
   return Object.entries(facts.machines)
     .filter(([name, { host }]) => host !== undefined && isOfCluster(host) && formerTarget(name, host) !== undefined)
     .map(([name]) => name)

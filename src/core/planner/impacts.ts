@@ -1,17 +1,15 @@
 import type { MachineImpact } from '../model/plan.ts'
 import { hasRole, moreDisruptive, type Impact, type PlannedStep, type StepKind } from '../model/step.ts'
 import { providerOf } from '../providers/index.ts'
-import { isMember, type MachineView, type PlanContext } from '../planning/context.ts'
+import { isMember, isRepairOnly, type MachineView, type PlanContext, wasMember } from '../planning/context.ts'
 
 /** One row per machine: those of the spec in spec order, then the leaving ones. */
-export function machineImpacts(
-  { machines, leaving }: PlanContext,
-  steps: readonly PlannedStep[],
-): readonly MachineImpact[] {
+export function machineImpacts(context: PlanContext, steps: readonly PlannedStep[]): readonly MachineImpact[] {
+  const { machines, leaving } = context
   const stepsOf = (name: string) => steps.filter(({ machine }) => machine === name)
   const names = [...new Set(leaving.map(({ name }) => name))]
   return [
-    ...machines.map((view) => machineImpact(view, stepsOf(view.machine.name))),
+    ...machines.map((view) => machineImpact(context, view, stepsOf(view.machine.name))),
     ...names.map((name) => ({
       machine: name,
       change: 'leaves' as const,
@@ -21,14 +19,16 @@ export function machineImpacts(
   ]
 }
 
-function machineImpact(view: MachineView, steps: readonly PlannedStep[]): MachineImpact {
+function machineImpact(context: PlanContext, view: MachineView, steps: readonly PlannedStep[]): MachineImpact {
   const { machine } = view
   const impact = mostDisruptive(steps)
   if (steps.length === 0) {
-    const summary = view.skipped ? 'unreachable and optional, so skipped' : ''
+    const unplanned = isRepairOnly(context) ? 'planned when the API is back' : ''
+    const summary = view.skipped ? 'unreachable and optional, so skipped' : unplanned
     return { machine: machine.name, change: 'untouched', impact, summary }
   }
-  if (isMember(view) || steps.some(({ step }) => step.kind === 'renew-certificates')) {
+  const isRepaired = isRepairOnly(context) && wasMember(context, view)
+  if (isMember(view) || isRepaired || steps.some(({ step }) => step.kind === 'renew-certificates')) {
     const notable = steps.filter(({ step }) => !hasRole(step.kind, 'boot'))
     const summary =
       maintenanceSummary(steps) ?? (notable.length === 0 ? steps : notable).map((step) => step.summary).join('; ')

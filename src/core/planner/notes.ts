@@ -5,7 +5,7 @@ import { operatorDriverNotes } from './gpu/plan-driver.ts'
 import { NODE_LOCAL_DNS, READ_ONLY_PORT } from '../catalog/kubelet.ts'
 import { infrastructures } from '../providers/index.ts'
 import { certificateNotes, expiredControlPlanes } from './certificates.ts'
-import { isClusterLost, isMember, type MachineView, type PlanContext } from '../planning/context.ts'
+import { isClusterLost, isMember, isRepairOnly, type MachineView, type PlanContext } from '../planning/context.ts'
 import { pendingFixNotes } from './host-recipe.ts'
 import { unusedMirrorNotes } from './mirror-notes.ts'
 import { listNames } from '../base/name-list.ts'
@@ -15,6 +15,7 @@ import { hostNameNotes } from './hosts/names.ts'
 import { platformNotes } from './hosts/platform.ts'
 import { CONTROL_PLANE_TAINT } from '../derived/scheduling.ts'
 import { retentionNotes } from './volumes.ts'
+import { apiOutage, describeLastSeen } from '../model/observations.ts'
 
 /** Warnings that accompany the steps. A note has no final period. */
 export function planNotes(context: PlanContext): readonly string[] {
@@ -90,19 +91,23 @@ function unschedulableNotes({ spec, machines, unmanagedNodes }: PlanContext): re
   ]
 }
 
-/** Without the API, the plan looks like that of a new cluster. The reader must not mistake it for the remaining work. */
+/** The reader must not mistake a plan that was made without the API for the remaining work. */
 function unreachableApiNotes(context: PlanContext): readonly string[] {
   const { spec, facts, firstControlPlane } = context
-  if (facts.apiSilent !== true || expiredControlPlanes(context).length > 0) return []
+  const outage = apiOutage(facts)
+  if (outage === undefined || expiredControlPlanes(context).length > 0) return []
   if (isClusterLost(context))
     return [
       `Cluster ${spec.name} existed, but ${firstControlPlane?.machine.name} has none of its data, so this plan replaces it with an empty cluster. To recover the data, do not apply this plan; restore a backup instead: \`slipway backup restore ${spec.name}\``,
     ]
+  const { error, lastSeen } = outage
+  const state = `Cluster ${spec.name} already exists, but its API is unreachable`
   return [
-    `Cluster ${spec.name} already exists, but its API is unreachable, so its nodes keep their settings and Kubernetes version. When the API is back, comment \`/slipway plan\` to plan the remaining changes. If a setting caused the outage, revert it on the machine itself`,
-    ...(facts.apiError === undefined
-      ? []
-      : [`The request to the API failed with: ${facts.apiError.replace(/\.$/, '')}`]),
+    isRepairOnly(context)
+      ? `${state}, so this plan only tries to bring it back, and its nodes keep their settings and Kubernetes version. Any other change needs a new plan, which the app makes when the API responds`
+      : `${state}, so its nodes keep their settings and Kubernetes version. The steps resume an interrupted build, and skip what is done. When the API is back, comment \`/slipway plan\` to check and plan the remaining changes. If a setting caused the outage, revert it on the machine itself`,
+    ...(lastSeen === undefined ? [] : [`The API was ${describeLastSeen(lastSeen)}`]),
+    ...(error === undefined ? [] : [`The request to the API failed with: ${error.replace(/\.$/, '')}`]),
   ]
 }
 
@@ -140,7 +145,7 @@ function unreachableHostNotes({ machines }: PlanContext): readonly string[] {
 function deferredRemovalNotes({ spec, deferredRemovals }: PlanContext): readonly string[] {
   if (deferredRemovals.length === 0) return []
   return [
-    `Cannot remove ${listNames(deferredRemovals)} while the API of ${spec.name} is unreachable. Comment \`/slipway plan\` when it is back`,
+    `Cannot remove ${listNames(deferredRemovals)} while the API of ${spec.name} is unreachable. That needs a new plan when it is back`,
   ]
 }
 

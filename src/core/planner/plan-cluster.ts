@@ -12,7 +12,7 @@ import { infrastructures } from '../providers/index.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
 import { planCertificates, planExpiredCertificates } from './certificates.ts'
 import { checkAdvisories, planComponents } from './component.ts'
-import type { PlanContext } from '../planning/context.ts'
+import { isRepairOnly, type PlanContext } from '../planning/context.ts'
 import { createPlanContext, deferRemovals } from './create-context.ts'
 import { planDestruction } from './destroy.ts'
 import { blockedDrainNotes } from './disruption-budgets.ts'
@@ -34,6 +34,8 @@ import { planUpgrades } from './upgrade.ts'
 import { planVolumeRetention, retentionLosses } from './volumes.ts'
 import { planImported } from './imported/plan.ts'
 import { checkNotImported } from './imported/preflight.ts'
+import { apiOutage } from '../model/observations.ts'
+import { checkAgainstLastSeen, outageFields, outageProblem, planRepairs } from './outage.ts'
 
 /**
  * Compares the spec with the facts and returns the steps that reconcile them. Empty facts ({@link noFacts}) give the
@@ -51,17 +53,26 @@ export function planCluster(
   if (imported.length > 0) return { problems: imported }
   const observed = createPlanContext(spec, blueprint, facts)
   if (spec.lifecycle === 'destroy') return planDestruction(observed)
-  const context = facts.apiSilent === true ? deferRemovals(observed) : observed
+  const outage = apiOutage(facts)
+  const context = outage === undefined ? observed : deferRemovals(observed)
   const renamed = checkRenames(observed)
   // Any other problem with a renamed machine is a consequence of the rename.
   const others = preflight(context).filter(({ where }) => !renamed.some((one) => one.where === where))
   const problems = [...renamed, ...others, ...checkAdvisories(context)]
   if (problems.length > 0) return { problems }
+  const rejected = checkAgainstLastSeen(context)
+  if (rejected.length > 0) return { problems: rejected }
 
   const draft = new PlanDraft()
   planExpiredCertificates(context, draft)
   // Other changes can be planned only once the API responds again. Until then nothing is created or removed.
   if (draft.steps.length > 0) return { plan: toPlan({ ...context, leaving: [] }, draft), problems: [] }
+  if (outage !== undefined && isRepairOnly(context)) {
+    planRepairs(context, draft)
+    // An empty plan would say that the cluster matches its spec.
+    if (draft.steps.length === 0) return { problems: [outageProblem(spec.name, outage)] }
+    return { plan: toPlan(context, draft), problems: [] }
+  }
 
   const distribution = distributionOf(spec)
   const transition = whileAdmitting(context, lateWorkerAddresses(context))
@@ -124,5 +135,6 @@ function toPlan(context: PlanContext, draft: PlanDraft): Plan {
     machines: machineImpacts(context, steps),
     destroys: [...destructions(context), ...retentionLosses(context, draft)],
     ...(notes.length === 0 ? {} : { notes }),
+    ...outageFields(context),
   })
 }

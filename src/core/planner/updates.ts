@@ -3,6 +3,7 @@ import type { PlanDraft } from '../planning/draft.ts'
 import { listNames } from '../base/name-list.ts'
 import { isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import { isInThisCluster } from '../model/membership.ts'
+import { apiOutage } from '../model/observations.ts'
 
 const MAX_LISTED_PACKAGES = 3
 
@@ -23,7 +24,7 @@ export function needsOsUpdates({ spec }: PlanContext, view: MachineView): boolea
  * if its Node is not visible: it runs pods and may be an etcd member.
  */
 export function planInitialUpdates(context: PlanContext, draft: PlanDraft): void {
-  if (context.facts.apiSilent === true) return
+  if (apiOutage(context.facts) !== undefined) return
   for (const view of context.machines) {
     const isNew = !isMember(view) && !isInThisCluster(view.host)
     if (isNew && needsOsUpdates(context, view)) planOsUpdates(context, draft, view, [])
@@ -33,7 +34,7 @@ export function planInitialUpdates(context: PlanContext, draft: PlanDraft): void
 /** Preparing a machine turns its automatic updates off, so a plan that adds one warns if nothing replaces them. */
 export function updatesOffNotes({ spec, facts, machines }: PlanContext): readonly string[] {
   const addsMachines =
-    facts.apiSilent !== true &&
+    apiOutage(facts) === undefined &&
     machines.some((view) => !isMember(view) && !view.skipped && view.machine.workstation !== true)
   if (spec.upgrades.osPackages !== undefined || spec.upgrades.unattended === true || !addsMachines) return []
   return [

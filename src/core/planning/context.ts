@@ -6,6 +6,7 @@ import type { Step, StepFields } from '../model/step.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 import type { ClusterSpec, BuiltSpec, Kubernetes, Machine } from '../spec/cluster-spec.ts'
 import { isInNoCluster } from '../model/membership.ts'
+import { apiOutage } from '../model/observations.ts'
 
 /** The planner's input: the desired cluster, what the templates derive from it, and the observed state. */
 export interface ClusterContext<Spec extends ClusterSpec = ClusterSpec> {
@@ -89,17 +90,35 @@ export function isResponsive({ node, host }: MachineView): boolean {
 }
 
 /** True unless the machine is known to be missing, or its host is known to be in no cluster. */
-export function mayBeInCluster(facts: Facts, { machine, host, presence }: MachineView): boolean {
+export function mayBeInCluster(
+  facts: Facts,
+  { machine, host, presence }: Pick<MachineView, 'machine' | 'host' | 'presence'>,
+): boolean {
   if (host?.reachable === true) return !isInNoCluster(host)
   return presence !== 'missing' || getOwn(facts.machines, machine.name) === undefined
 }
 
 /** True if a cluster existed but its first control plane has nothing left of it. A plan then creates an empty one. */
 export function isClusterLost({ facts, firstControlPlane }: PlanContext): boolean {
-  return facts.apiSilent === true && firstControlPlane !== undefined && !mayBeInCluster(facts, firstControlPlane)
+  return apiOutage(facts) !== undefined && firstControlPlane !== undefined && !mayBeInCluster(facts, firstControlPlane)
 }
 
 /** True if a cluster may exist but its API is unreachable, so the state of its nodes is unknown. */
 export function isApiUnreachable(context: PlanContext): boolean {
-  return context.facts.apiSilent === true && !isClusterLost(context)
+  return apiOutage(context.facts) !== undefined && !isClusterLost(context)
+}
+
+/** True if the machine was a node when the API last responded, and nothing suggests that it has stopped being one. */
+export function wasMember({ facts }: PlanContext, view: MachineView): boolean {
+  const node = getOwn(apiOutage(facts)?.lastSeen?.kubernetes.nodes ?? {}, view.machine.name)
+  return node !== undefined && mayBeInCluster(facts, view) && view.host?.joining !== true
+}
+
+/**
+ * True if the API of a cluster that was running is unreachable, so only repairs are planned. An interrupted build or
+ * upgrade of the first control plane is resumed instead, because that is what brings its API back.
+ */
+export function isRepairOnly(context: PlanContext): boolean {
+  const first = context.firstControlPlane
+  return first !== undefined && wasMember(context, first) && first.host?.upgrading === undefined
 }

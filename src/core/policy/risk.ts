@@ -6,7 +6,7 @@ import type { StepRole } from '../model/steps/definition.ts'
 type ReviewedDestruction = Pick<Destruction, 'kind' | 'name'> & { readonly fingerprint?: string }
 
 /** The parts of a reviewed plan that a later plan is compared with. */
-interface ReviewedPlan extends Pick<Plan, 'machines'> {
+interface ReviewedPlan extends Pick<Plan, 'machines' | 'repairsOnly'> {
   readonly destroys: readonly ReviewedDestruction[]
 }
 
@@ -22,6 +22,8 @@ export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] 
   const risks = now.destroys
     .filter((destruction) => !approved.has(identify(destruction)))
     .map(({ kind, name, detail }) => (kind === 'retention' ? detail : `${kind} ${name} would be destroyed: ${detail}`))
+  if (reviewed.repairsOnly === true && now.repairsOnly !== true && now.steps.length > 0)
+    risks.push('the Kubernetes API was unreachable, so only repairs were reviewed')
   for (const machine of now.machines) {
     const before = reviewedMachines.get(machine.machine)
     if (IMPACTS.indexOf(machine.impact) > IMPACTS.indexOf(approvedImpact(before)))

@@ -287,7 +287,7 @@ const VolumeFacts = z.strictObject({
   retainedByNode: z.record(z.string().max(253), z.array(LocalVolume).max(100)),
 })
 
-export const FactsJson = z.strictObject({
+const CurrentFacts = z.strictObject({
   cluster: ClusterName,
   takenAt: InstantText,
   runner: z.string().max(100),
@@ -569,6 +569,16 @@ export const FactsJson = z.strictObject({
     })
     .optional(),
   artifacts: z.record(z.string().max(1000), Hex64),
+})
+
+export const FactsJson = CurrentFacts.extend({
+  lastSeen: z
+    .strictObject({
+      at: InstantText,
+      kubernetes: CurrentFacts.shape.kubernetes.unwrap(),
+      gitops: CurrentFacts.shape.gitops,
+    })
+    .optional(),
 })
 
 /** `POST /runner/v1/facts` */

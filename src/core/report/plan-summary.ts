@@ -3,6 +3,7 @@ import type { Destruction, Plan } from '../model/plan.ts'
 import { type Impact, IMPACTS, kindOf, moreDisruptive, type PlannedStep, stepDefinition } from '../model/step.ts'
 import { importHeadline } from './imported.ts'
 import { minorOf } from '../catalog/catalog.ts'
+import { formatMinute } from '../base/instant.ts'
 
 /** A plan without the step payloads, which reports do not need. */
 export type PlanView = Omit<Plan, 'steps'> & { readonly steps: readonly Omit<PlannedStep, 'step'>[] }
@@ -27,12 +28,16 @@ export function headline(
   beyond: BeyondPlan = {},
 ): string {
   if (plan.detached === true) return 'detached'
+  if (plan.apiUnreachable !== undefined) return outageHeadline(plan.apiUnreachable)
   if (plan.steps.length === 0 && beyond.maintenance !== undefined) return beyond.maintenance
   if (plan.steps.length === 0) return beyond.changes === true ? 'no machine changes' : 'nothing to change'
   const record = beyond.changes === true ? undefined : importHeadline(plan.steps)
   if (record !== undefined) return record
   const joining = plan.machines.filter(({ change }) => change === 'joins').length
-  const parts = plan.steps.some((step) => stepDefinition(kindOf(step))?.role === 'init')
+  const init = initStep(plan)
+  if (init?.impact === 'data-loss')
+    return `the lost cluster is replaced with an empty one of ${count(joining, 'machine')}`
+  const parts = init
     ? [`a new cluster of ${count(joining, 'machine')}`]
     : [joining === 0 ? '' : `${count(joining, 'machine')} ${joining === 1 ? 'joins' : 'join'}`]
   // Only the first count names its noun.
@@ -63,6 +68,17 @@ export function headline(
   else if (!areSame)
     phrases.push(lost === 0 ? 'nothing is destroyed' : `${lost} ${lost === 1 ? 'is' : 'are'} destroyed`)
   return [...upgradePhrase(plan.machines), ...(beyond.maintenance ? [beyond.maintenance] : []), ...phrases].join(', ')
+}
+
+/** The step that creates the cluster, if the plan has one. */
+export function initStep({ steps }: Pick<PlanView, 'steps'>): PlanView['steps'][number] | undefined {
+  return steps.find((step) => stepDefinition(kindOf(step))?.role === 'init')
+}
+
+/** It counts nothing, because what joins, leaves or is destroyed is unknown. */
+function outageHeadline({ lastSeenAt }: NonNullable<Plan['apiUnreachable']>): string {
+  const seen = lastSeenAt === undefined ? '' : ` (last seen at ${formatMinute(lastSeenAt)})`
+  return `the Kubernetes API is unreachable${seen}, so this plan is incomplete`
 }
 
 /** Read from the machines' summaries, because stored plans keep no step payloads. */

@@ -6,13 +6,21 @@ import type { ManifestReview } from '../gitops/manifest-review.ts'
 import { kindOf } from '../model/step.ts'
 import { estimate, formatEstimate } from '../planner/estimate.ts'
 import type { StepDurations } from '../planner/step-durations.ts'
-import type { MachineImpact } from '../model/plan.ts'
+import { API_UNREACHABLE, type MachineImpact } from '../model/plan.ts'
 import type { ObjectsPreview } from '../model/previews/preview.ts'
 import type { FileProblem, ProblemFields } from '../base/problem.ts'
 import type { Gitops } from '../spec/cluster-spec.ts'
 import { inlineCode, link, plainText } from './escape.ts'
 import { fit, folded } from './fit.ts'
-import { clusterChange, headline, impactLabel, isDisruptive, describeLoss, type PlanView } from './plan-summary.ts'
+import {
+  clusterChange,
+  headline,
+  impactLabel,
+  initStep,
+  isDisruptive,
+  describeLoss,
+  type PlanView,
+} from './plan-summary.ts'
 import { manifestsHeadline, reportObjects } from './manifests.ts'
 import { inspectionSection, type NewHostsReport, uninspectedWarnings } from './previews/new-hosts.ts'
 import { previewSection } from './previews/preview.ts'
@@ -143,6 +151,7 @@ export function asMerged(comment: string): string {
 export function planTitle(report: ClusterPlanReport): string {
   const { cluster, plan, problems, removed, manifests, rootChanges, bundle } = report
   if (removed === true) return `${cluster}: no longer managed, machines keep running`
+  if (awaitsApi(report)) return `${cluster}: the Kubernetes API is unreachable, so there is no plan yet`
   if (plan === undefined) return `${cluster}: ${count(problems.length, 'problem')}, no plan`
   const { existing, components = [] } = report
   const ofComponents = existing === undefined ? [] : componentPhrases(components)
@@ -158,7 +167,13 @@ export function planTitle(report: ClusterPlanReport): string {
     rootChanges !== undefined ||
     (bundle?.changes.length ?? 0) > 0
   const beyond = { changes, losses: (manifests?.losses.length ?? 0) > 0, maintenance: existing?.maintenance?.phrase }
-  return `${cluster}: ${[...phrases, headline(plan, beyond)].join(', ')}`
+  const isAssumed = existing !== undefined && report.facts === undefined && initStep(plan) !== undefined
+  const caveat = isAssumed ? ' (assumed, because no runner has inspected it)' : ''
+  return `${cluster}: ${[...phrases, headline(plan, beyond)].join(', ')}${caveat}`
+}
+
+function awaitsApi({ problems }: ClusterPlanReport): boolean {
+  return problems.length > 0 && problems.every(({ code }) => code === API_UNREACHABLE)
 }
 
 function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): string {
@@ -185,7 +200,9 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
       problemList(problems),
       ...(input.bundleConflict ? [conflictSection(input.bundleConflict)] : []),
       ...objects,
-      '**Next:** push a fix. Slipway plans again on every push.',
+      awaitsApi(input)
+        ? '**Next:** bring the API back. Slipway then plans again, without a push.'
+        : '**Next:** push a fix. Slipway plans again on every push.',
       footer(report, input, undefined),
     ].join('\n\n')
   const quotes = depth === 'everything' && input.plaintextValues === undefined

@@ -44,6 +44,7 @@ function repository(text = SPEC) {
   writeFileSync(join(folder, FILE), text)
   return {
     folder,
+    git: created.git,
     run: (...argv: string[]) => slipway(folder, argv, { environment: { PATH: `${folder}:/usr/bin:/bin` } }),
     read: () => readFileSync(join(folder, FILE), 'utf8'),
   }
@@ -51,6 +52,14 @@ function repository(text = SPEC) {
 const machinesOf = (text: string) => parseClusterSpec(text, FILE, { repository: NO_ORIGIN }).spec!.machines
 
 describe('config', () => {
+  test('does not call a committed cluster new if no machine was inspected', async () => {
+    const { run, git } = repository()
+    git('add', '.')
+    git('commit', '-m', 'Add home')
+    const { status, out } = await run('config', 'set', 'home', 'machines.cp-1.cores', '8')
+    expect([status, out]).toEqual([0, expect.stringContaining('home: the file is valid, but no machines were')])
+  })
+
   test.each([
     ['kubernetes.version', '1.35', 'version: 1.36 ', 'version: 1.35 '],
     ['spec.machines.cp-1.cores', '8', 'cores: 2,', 'cores: 8,'],

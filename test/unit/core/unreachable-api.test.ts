@@ -1,9 +1,12 @@
 import { describe, expect, test } from 'vitest'
+import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { noFacts, type Facts, type HostFacts, type MachineFacts } from '../../../src/core/model/facts.ts'
 import { DEFAULT_POLICY, whyMergeWaits } from '../../../src/core/policy/policy.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
+import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
+import { headline } from '../../../src/core/report/plan-summary.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { applied, homeSpec, host, k3sOf, planOf } from './plan-spec.ts'
+import { applied, homeSpec, host, k3sOf, planOf, vm } from './plan-spec.ts'
 
 const OFF: HostFacts = { reachable: false, kubeadm: 'none' }
 
@@ -33,6 +36,7 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
       const plan = planOf({ ...labelled, machines }, silent(spec, { 'cp-1': found }))
       expect(addedRisk(reviewed, plan)).toEqual(['cp-1: the reviewed impact was nothing, but it is now data-loss'])
       expect(whyMergeWaits(DEFAULT_POLICY, plan)).toContain('data-loss')
+      expect(headline(plan)).toMatch(/^the lost cluster is replaced/)
       expect(plan.notes?.[0]).toContain('`slipway backup restore home`')
       expect(plan.steps.find(({ id }) => id.startsWith('init-'))?.step).toMatchObject({ anew: true })
     })
@@ -43,6 +47,7 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
       const off = silent(spec, { 'cp-1': { ...silent(spec).machines['cp-1'], host: OFF }, 'w-2': {} })
       const plan = planOf(spec, off)
       expect(addedRisk(planOf(spec), plan)).toEqual([])
+      expect(headline(plan)).toBe('the Kubernetes API is unreachable, so this plan is incomplete')
       expect(whyMergeWaits(DEFAULT_POLICY, plan)).toBeUndefined()
       expect(plan.steps.find(({ id }) => id.startsWith('init-'))?.step).not.toHaveProperty('anew')
       expect(ids(spec, off)).toEqual(expect.arrayContaining(['create-vm/w-2', 'prepare-host/w-2']))
@@ -61,3 +66,53 @@ for (const kubernetes of [homeSpec().kubernetes, k3sOf('1.36.3')]) {
     })
   })
 }
+
+describe('a cluster that was running before its API became unreachable', () => {
+  const spec = homeSpec({
+    endpoint: { host: '10.4.0.10', port: 6443, keptBy: 'external', certSANs: [] },
+    machines: [
+      ...homeSpec().machines,
+      vm('cp-2', { role: 'control-plane', vmid: 402, address: '10.4.0.12' }),
+      vm('cp-3', { role: 'control-plane', vmid: 403, address: '10.4.0.13' }),
+    ],
+  })
+  const kubernetes = applied(planOf(spec), noFacts('home')).kubernetes!
+  const down: Facts = { ...silent(spec), lastSeen: { at: '2026-10-01T12:00:00.000Z', kubernetes } }
+  const stopped: Facts = {
+    ...down,
+    machines: Object.fromEntries(
+      Object.entries(down.machines).map(([name, one]) => [name, { vm: { ...one.vm!, running: false }, host: OFF }]),
+    ),
+  }
+  const changed = (change: object): BuiltSpec => ({
+    ...spec,
+    machines: spec.machines.map((one) => (one.name === 'w-1' ? { ...one, ...change } : one)),
+  })
+  const codes = (desired: BuiltSpec, facts: Facts) =>
+    planCluster(desired, blueprint(desired), facts).problems.map(({ code }) => code)
+
+  test('has no plan if nothing can be repaired, whatever the spec adds or removes', () => {
+    const added = [...spec.machines, vm('w-9', { vmid: 419, address: '10.4.0.29' })]
+    for (const machines of [spec.machines, added, spec.machines.filter(({ name }) => name !== 'w-1')])
+      expect(codes({ ...spec, machines }, down)).toEqual(['plan.api-unreachable'])
+  })
+
+  test('has its stopped VMs resized and started, and nothing else', () => {
+    const plan = planOf(changed({ cores: 1, labels: { shelf: 'top' } }), stopped)
+    const kinds = new Set(plan.steps.map(({ step }) => step.kind))
+    expect(kinds).toEqual(new Set(['resize-vm', 'start-vm', 'await-host', 'await-cluster']))
+    expect(plan.machines.map(({ change }) => change)).toEqual(spec.machines.map(() => 'changes'))
+    expect(headline(plan)).toContain('unreachable (last seen at 2026-10-01 12:00 UTC)')
+  })
+
+  test('still rejects a changed address', () => {
+    for (const facts of [down, stopped])
+      expect(codes(changed({ address: '10.4.0.99' }), facts)).toContain('plan.address-changed')
+  })
+
+  test('needs another approval for what the repairs left out', () => {
+    const labelled = changed({ labels: { shelf: 'top' } })
+    const full = planOf(labelled, applied(planOf(spec), noFacts('home')))
+    expect(addedRisk(planOf(labelled, stopped), full)).toContainEqual(expect.stringContaining('only repairs'))
+  })
+})

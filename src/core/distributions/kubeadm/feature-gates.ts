@@ -8,6 +8,7 @@ import { isMember, type MachineView, type PlanContext } from '../../planning/con
 import type { PlanDraft } from '../../planning/draft.ts'
 import { controlPlaneVersion } from '../../planning/needs-upgrade.ts'
 import type { BuiltSpec } from '../../spec/cluster-spec.ts'
+import { apiOutage } from '../../model/observations.ts'
 
 /** The kubelet's gates are not among these, because they are part of the host recipe. */
 function desiredFlags({ kubernetes, network }: BuiltSpec): GateFlags {
@@ -44,7 +45,7 @@ function outdatedPods({ spec, facts }: PlanContext, view: MachineView): readonly
  */
 export function planFeatureGates(context: PlanContext, draft: PlanDraft): void {
   const { spec, facts, machines } = context
-  if (!isManaged(context) || facts.apiSilent === true) return
+  if (!isManaged(context) || apiOutage(facts) !== undefined) return
   const gates = desiredFlags(spec)
   const outdated = machines.filter((view) => outdatedPods(context, view).length > 0)
   for (const view of outdated) {

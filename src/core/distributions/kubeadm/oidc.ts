@@ -1,6 +1,7 @@
 import { oidcFlags } from '../../settings/access.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
+import { apiOutage } from '../../model/observations.ts'
 
 /**
  * Changes one API server at a time and stores the flags last, as for feature gates. The flags are managed from the first
@@ -9,7 +10,7 @@ import type { PlanDraft } from '../../planning/draft.ts'
 export function planOidc({ spec, facts, machines }: PlanContext, draft: PlanDraft): void {
   const flags = oidcFlags(spec)
   const observed = facts.kubernetes?.oidc
-  if ((observed === undefined && flags.length === 0) || facts.apiSilent === true) return
+  if ((observed === undefined && flags.length === 0) || apiOutage(facts) !== undefined) return
   const desired = flags.join(' ')
   // Joins and upgrades write the stored flags into the manifest, so a change to those concerns every control plane.
   const isStale = (observed?.stored ?? '') !== desired

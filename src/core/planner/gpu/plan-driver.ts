@@ -7,6 +7,7 @@ import type { PlanDraft } from '../../planning/draft.ts'
 import { branchNumber, hasDesiredDriver } from './driver-branch.ts'
 import { driverProblem } from './driver-problems.ts'
 import { isInThisCluster } from '../../model/membership.ts'
+import { apiOutage } from '../../model/observations.ts'
 
 const CUDA_REPOSITORIES = 'https://developer.download.nvidia.com/compute/cuda/repos'
 
@@ -51,7 +52,7 @@ export function operatorDriverNotes({ machines }: PlanContext): readonly string[
 
 /** New machines get their driver before they join, while a reboot affects no pods. */
 export function planInitialGpuDrivers(context: PlanContext, draft: PlanDraft): void {
-  if (context.facts.apiSilent === true) return
+  if (apiOutage(context.facts) !== undefined) return
   for (const view of context.machines) {
     const isNew = !isMember(view) && !isInThisCluster(view.host)
     if (isNew && needsGpuDriver(view)) planGpuDriver(context, draft, view, [])

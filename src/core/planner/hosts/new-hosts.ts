@@ -8,6 +8,7 @@ import type { SshTarget } from '../../model/steps/host.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import type { ClusterSpec, Machine } from '../../spec/cluster-spec.ts'
 import { createPlanContext } from '../create-context.ts'
+import { apiOutage } from '../../model/observations.ts'
 
 /** Ties the result of an inspection to one host and to what was asked of it. */
 export function requirementsDigest({ address, port, hostKey }: SshTarget, needs: HostNeeds): string {
@@ -51,7 +52,7 @@ export function uninspectedHosts(spec: ClusterSpec, blueprint: Blueprint, facts:
   if (spec.imported !== undefined || spec.lifecycle === 'destroy' || facts.detached !== undefined) return []
   const context = createPlanContext(spec, blueprint, facts)
   // Without the API, an unreachable member looks like a new host.
-  const mayBeMember = ({ host }: MachineView): boolean => facts.apiSilent === true && host?.reachable === false
+  const mayBeMember = ({ host }: MachineView): boolean => apiOutage(facts) !== undefined && host?.reachable === false
   return context.machines
     .filter((view) => isNewHost(view) && !mayBeMember(view) && unmetOn(context, view) === undefined)
     .map(({ machine }) => machine.name)

@@ -5,6 +5,7 @@ import type { BuiltSpec, EngineName, ImportedSpec } from '../../spec/cluster-spe
 import { desiredRetention } from '../../model/retention.ts'
 import type { ClusterContext } from '../../planning/context.ts'
 import { checkEngineChange } from '../preflight/index.ts'
+import { apiOutage } from '../../model/observations.ts'
 
 type Context = ClusterContext<ImportedSpec>
 
@@ -70,7 +71,7 @@ function checkObserved({ spec, facts }: Context): readonly ProblemFields[] {
   if (facts.imported !== undefined && facts.kubernetes !== undefined) return []
   if (facts.imported?.problem !== undefined) return [{ ...facts.imported.problem, retry: 'later' }]
   const problem = { code: 'plan.import-unseen', retry: 'later' } as const
-  if (facts.apiSilent === true)
+  if (apiOutage(facts) !== undefined)
     return [
       {
         ...problem,

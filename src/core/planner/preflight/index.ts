@@ -3,7 +3,7 @@ import { distributionOf, distributions } from '../../distributions/index.ts'
 import { checkHostDrivers } from '../gpu/plan-driver.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { infrastructures } from '../../providers/index.ts'
-import { type ClusterContext, mayBeInCluster, type PlanContext } from '../../planning/context.ts'
+import { type ClusterContext, isRepairOnly, mayBeInCluster, type PlanContext } from '../../planning/context.ts'
 import { engineHosts } from '../gitops.ts'
 import { checkRemainingCapacity } from './capacity.ts'
 import { checkCiliumUpgrade } from './cilium.ts'
@@ -17,6 +17,7 @@ import { checkHostNames } from '../hosts/names.ts'
 import { checkNewHosts } from '../hosts/new-hosts.ts'
 import { checkPlatforms } from '../hosts/platform.ts'
 import { isInThisCluster } from '../../model/membership.ts'
+import { apiOutage } from '../../model/observations.ts'
 
 /** Returns every problem that prevents a plan. */
 export function preflight(context: PlanContext): readonly ProblemFields[] {
@@ -65,13 +66,15 @@ function checkDistribution(context: PlanContext): readonly ProblemFields[] {
 }
 
 /** Without the API, the plan would create a cluster on the first control plane. No other one may hold the old cluster. */
-function checkControlPlane({ facts, machines, firstControlPlane: first }: PlanContext): readonly ProblemFields[] {
+function checkControlPlane(context: PlanContext): readonly ProblemFields[] {
+  const { facts, machines, firstControlPlane: first } = context
   if (first === undefined)
     return [{ code: 'plan.no-control-plane', what: 'the spec has no control plane', retry: 'never' }]
-  if (facts.kubernetes !== undefined || isInThisCluster(first.host)) return []
+  if (facts.kubernetes !== undefined || isInThisCluster(first.host) || isRepairOnly(context)) return []
   const others = machines.filter((view) => view !== first && view.machine.role === 'control-plane')
   const member = others.find(({ host }) => isInThisCluster(host))
-  const other = member ?? (facts.apiSilent === true ? others.find((view) => mayBeInCluster(facts, view)) : undefined)
+  const other =
+    member ?? (apiOutage(facts) !== undefined ? others.find((view) => mayBeInCluster(facts, view)) : undefined)
   if (other === undefined) return []
   return [
     {

@@ -2,6 +2,7 @@ import type { ProblemFields } from '../../base/problem.ts'
 import { getOwn } from '../../base/records.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import { listNames } from '../../base/name-list.ts'
+import { apiOutage } from '../../model/observations.ts'
 
 /** What to do about machines that refuse a runner which has no credentials for their cluster. */
 export function refusedLoginRemedy(cluster: string, publicKey = 'see `slipway doctor`'): string {
@@ -14,7 +15,7 @@ export function checkLogins({ spec, facts, machines }: PlanContext): readonly Pr
   const refuses = (name: string): boolean => getOwn(facts.machines, name)?.host?.loginRefused === true
   const controlPlanes = spec.machines.filter(({ role }) => role === 'control-plane')
   // The cluster is known to exist, and a control plane that accepts the runner may be enough to bring its API back.
-  if (facts.apiSilent === true && !controlPlanes.every(({ name }) => refuses(name))) return []
+  if (apiOutage(facts) !== undefined && !controlPlanes.every(({ name }) => refuses(name))) return []
   const names = machines
     .filter(({ machine }) => !machine.optional && refuses(machine.name))
     .map(({ machine }) => machine.name)
@@ -32,7 +33,7 @@ export function checkLogins({ spec, facts, machines }: PlanContext): readonly Pr
 /** The run would stop at a new host whose user cannot become root. For a node it is only a note, as if it were offline. */
 export function checkSudo({ facts, machines }: PlanContext): readonly ProblemFields[] {
   // Without the API, nodes cannot be told from new hosts.
-  if (facts.apiSilent === true) return []
+  if (apiOutage(facts) !== undefined) return []
   return machines.flatMap((view) => {
     const problem = view.host?.sudoProblem
     const isNewHost = view.presence === 'preexisting' && !view.machine.optional && !isMember(view)

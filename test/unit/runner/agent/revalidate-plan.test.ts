@@ -67,3 +67,14 @@ test('rejects a plan made while the API was unreachable if nodes turn out to nee
   })
   expect(revalidatePlan(job(spec), living, config('drain'))).toMatchObject({ plan: job(spec).plan })
 })
+
+test('resumes an interrupted run while the API that it saw is still unreachable', () => {
+  const { kubernetes, gitops: _, ...rest } = living
+  const down = { ...rest, apiSilent: true as const, lastSeen: { at: living.takenAt, kubernetes: kubernetes! } }
+  const cp = down.machines['cp-1']!
+  const stopped = { ...down, machines: { ...down.machines, 'cp-1': { vm: { ...cp.vm!, running: false } } } }
+  for (const facts of [noFacts('home'), stopped]) {
+    const job = { plan: planOf(spec, facts), spec, blueprint: blueprint(spec), facts }
+    expect(revalidatePlan(job, down, config('drain'))).toMatchObject({ plan: job.plan })
+  }
+})

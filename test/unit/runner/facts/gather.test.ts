@@ -222,6 +222,22 @@ test('distinguishes an unreachable API server from a cluster that does not exist
   expect(FactsJson.parse(JSON.parse(JSON.stringify(facts)))).toEqual(facts)
 })
 
+test('remembers what the API last reported, until no control plane is left', async () => {
+  await using site = await vmSite()
+  site.lan.keys.recordKubeconfig('of a cluster that is there')
+  const kube = async () => {
+    throw new Problem({ code: 'kube.unreachable', what: 'nobody answers', retry: 'now' })
+  }
+  const run = async () => ({ exit: 1, stdout: '', stderr: '' })
+  const lan = { ...site.lan, kube, remote: { ...site.lan.remote, run } }
+  const kubernetes = { version: '1.36.3', nodes: {}, components: {} }
+  const before = { ...noFacts('home'), kubernetes }
+  const offline = { ...site.spec, machines: [host('cp-9', { role: 'control-plane' }), ...site.spec.machines] }
+  const later = await gatherFacts(offline, lan, await gatherFacts(offline, lan, before))
+  expect(FactsJson.parse(later).lastSeen).toEqual({ at: before.takenAt, kubernetes })
+  expect(await gatherFacts(site.spec, lan, before)).not.toHaveProperty('lastSeen')
+})
+
 test('carries a machine that left the spec over to the next facts', async () => {
   await using site = await vmSite()
   const nuc = { host: { reachable: true, kubeadm: 'this-cluster' as const } }

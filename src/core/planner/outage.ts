@@ -1,0 +1,48 @@
+// Planning while the Kubernetes API is unreachable.
+import type { ProblemFields } from '../base/problem.ts'
+import { API_UNREACHABLE, type Plan } from '../model/plan.ts'
+import { type ApiOutage, apiOutage, describeLastSeen } from '../model/observations.ts'
+import { isApiUnreachable, isRepairOnly, type PlanContext, wasMember } from '../planning/context.ts'
+import type { PlanDraft } from '../planning/draft.ts'
+import { infrastructures } from '../providers/index.ts'
+import { createPlanContext } from './create-context.ts'
+import { planAwaitCluster } from './nodes.ts'
+import { preflight } from './preflight/index.ts'
+
+/** Plans what may bring the API back: the known nodes' instances get their size from the spec, and are started. */
+export function planRepairs(context: PlanContext, draft: PlanDraft): void {
+  const machines = context.machines.filter((view) => wasMember(context, view) && view.presence !== 'missing')
+  for (const infrastructure of infrastructures) infrastructure.plan({ ...context, machines }, draft)
+  planAwaitCluster({ ...context, machines }, draft)
+}
+
+/** Rejects what the cluster as last seen rules out for good, such as a changed address or an immutable setting. */
+export function checkAgainstLastSeen(context: PlanContext): readonly ProblemFields[] {
+  const { spec, blueprint, facts } = context
+  const lastSeen = isApiUnreachable(context) ? apiOutage(facts)?.lastSeen : undefined
+  if (lastSeen === undefined) return []
+  const { at: _, ...cluster } = lastSeen
+  return preflight(createPlanContext(spec, blueprint, { ...facts, ...cluster })).filter(
+    ({ retry }) => retry === 'never',
+  )
+}
+
+export function outageProblem(cluster: string, { error, lastSeen }: ApiOutage): ProblemFields {
+  const seen = lastSeen === undefined ? '' : `; it was ${describeLastSeen(lastSeen)}`
+  return {
+    code: API_UNREACHABLE,
+    what: `the Kubernetes API of ${cluster} is unreachable, so what has to change is unknown${seen}${error === undefined ? '' : ` (${error})`}`,
+    remedy: `Run \`slipway doctor ${cluster}\` on the runner to find the cause. If a setting caused the outage, revert it on the machine itself.`,
+    retry: 'later',
+  }
+}
+
+/** What a plan records of the outage, for its readers and for the policy. */
+export function outageFields(context: PlanContext): Pick<Plan, 'apiUnreachable' | 'repairsOnly'> {
+  if (!isApiUnreachable(context)) return {}
+  const lastSeen = apiOutage(context.facts)?.lastSeen
+  return {
+    apiUnreachable: lastSeen === undefined ? {} : { lastSeenAt: lastSeen.at },
+    ...(isRepairOnly(context) && { repairsOnly: true }),
+  }
+}

@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest'
+import type { Facts } from '../../../src/core/model/facts.ts'
+import { finishRun, withCores } from './built-cluster.ts'
+import { enrolled, numbered } from './fake-runner.ts'
+import { harness, homeSpec } from './harness.ts'
+import { jobOf, merged, openAndPlan, pullRequestOf } from './scenario.ts'
+
+const RESIZED = homeSpec().replace(/cores: \d+/, 'cores: 7')
+
+async function built() {
+  const h = await harness()
+  const runner = await enrolled(h)
+  await merged(h)
+  const facts = await finishRun(h, runner)
+  const upload = async (observed: Facts) => {
+    h.advance(60_000)
+    expect((await runner.facts({ ...observed, takenAt: await h.app.store.now() })).status).toBe(200)
+    await h.drain()
+  }
+  const { kubernetes, gitops: _, ...rest } = facts
+  const down: Facts = { ...rest, apiSilent: true, lastSeen: { at: facts.takenAt, kubernetes: kubernetes! } }
+  return { h, runner, facts, down, upload }
+}
+
+test('an open pull request says that the API is unreachable, and gets its plan without a push', async () => {
+  const { h, facts, down, upload } = await built()
+  await upload(down)
+  const number = await openAndPlan(h, { spec: RESIZED, branch: 'resize' })
+  const comment = () => h.forge.comments.get(`${number}/plan`)
+  const check = async () => (await pullRequestOf(h, number))?.check.state
+  expect(comment()).toMatch(/^### `home`: the Kubernetes API is unreachable.*last seen at.*without a push/s)
+  expect(await check()).toBe('failure')
+  const { lastSeen: _, ...neverSeen } = down
+  await upload(neverSeen)
+  expect(await check()).toBe('pending')
+  await upload(facts)
+  expect(comment()).toMatch(/^### `home`: 1 machine reboots/)
+  expect(await check()).toBe('success')
+})
+
+test('a pull request that was merged during an outage is planned afterwards, and waits for approval', async () => {
+  const { h, facts, down, upload } = await built()
+  await upload(down)
+  await merged(h, { spec: RESIZED, branch: 'resize' })
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.api-unreachable' } })
+  await upload(facts)
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.not-reviewed' } })
+})
+
+test.each([
+  ['the rest waits for approval', false, { state: 'waiting', why: { code: 'plan.moved' } }],
+  ['no job follows if nothing is left', true, { state: 'succeeded', notes: ['repaired'] }],
+])('after a repair, %s', async (_, isResized, expected) => {
+  const { h, runner, facts, down, upload } = await built()
+  const cp = down.machines['cp-1']!
+  const stopped = { vm: { ...cp.vm!, running: false }, host: { reachable: false, kubeadm: 'none' } } as const
+  await upload({ ...down, machines: { ...down.machines, 'cp-1': stopped } })
+  await merged(h, { spec: RESIZED, branch: 'resize' })
+  const { order, fence } = await runner.take()
+  await runner.events(order.id, fence, numbered([{ kind: 'finished', outcome: 'succeeded', notes: ['repaired'] }]))
+  await upload(isResized ? withCores(facts, 'cp-1', 7) : facts)
+  expect(await jobOf(h)).toMatchObject(expected)
+})
