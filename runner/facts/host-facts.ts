@@ -176,7 +176,7 @@ async function updateFacts(
       which,
       packages: packages.slice(0, MAX_UPDATES),
       ...(/^restart=yes$/m.test(stdout) ? { restart: true } : {}),
-      ...(listed === undefined ? { unknown: true } : {}),
+      ...(listed === undefined || /^incomplete=yes$/m.test(stdout) ? { unknown: true } : {}),
     },
   }
 }

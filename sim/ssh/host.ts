@@ -117,8 +117,10 @@ export class SimHost {
   readonly world: HostWorld
   readonly disk: Disk
   readonly packages = new Map<string, InstalledPackage>()
-  /** Repository URLs whose package lists the last `apt-get update` fetched. */
+  /** Repository URLs whose package lists `apt-get update` has fetched. */
   readonly lists = new Set<string>()
+  /** Repository URLs, as the sources spell them, whose server this host cannot resolve. */
+  readonly unreachableArchives = new Set<string>()
   readonly units = new Map<string, Unit>()
   readonly modules = new Set<string>()
   readonly images = new Set<string>()

@@ -22,7 +22,7 @@ const inHours = (hours: number): string => new Date(Date.now() + hours * 3_600_0
 const missing = missingForLab() ?? missingForArtifacts()
 
 test(
-  'the installed package installs a security update on every node, unattended, while a workload stays available',
+  'the installed package installs a security update on every node, unattended, while a workload stays available, and reports a lost archive',
   skipWithout(missing),
   async () => {
     await using parts = new AsyncDisposableStack()
@@ -57,6 +57,9 @@ test(
 echo 'deb [trusted=yes] ${site.lab.files}/debian-security bookworm-security main' > /etc/apt/sources.list.d/lab.list
 apt-get -q -y update && apt-get -q -y install lab-fix=1.0
 touch /run/lab-was-here`)
+    // A source that answers 404 must not hide the update.
+    const gone = `deb ${site.lab.files}/gone stable main`
+    await site.on(spec, 'w-1', `echo '${gone}' > /etc/apt/sources.list.d/gone.list`)
     await site.on(spec, 'w-2', 'touch /run/reboot-required')
 
     // This merge plans no step, so everything that follows is the runner's own doing.
@@ -82,5 +85,22 @@ touch /run/lab-was-here`)
     expect(await onEachNode(state)).toEqual(['2.0', '2.0', '2.0\nrebooted'])
     expect(await site.kubectl(spec, 'get', 'nodes', '-o', 'jsonpath={.items[*].spec.unschedulable}')).toBe('')
     expect(await site.stepsLeft(spec)).toEqual([])
+
+    // w-1 keeps its lists but cannot connect, so apt only warns.
+    await site.on(
+      spec,
+      'w-1',
+      `set -e
+rm /etc/apt/sources.list.d/gone.list /var/lib/slipway/lists
+echo 'Acquire::http::Proxy::${new URL(site.lab.files).hostname} "http://127.0.0.1:9";' > /etc/apt/apt.conf.d/99lab-cut
+apt-get -q -y update`,
+    )
+    const store = updateStore(keys, repository, 'home')
+    store.write({ notBefore: undefined })
+    const waiting = await site.until('the report of the lost archive', () => {
+      const latest = store.read().result
+      return latest?.state === 'waiting' && latest.problem.code === 'updates.unknown' ? latest : undefined
+    })
+    expect(waiting.problem.what).toContain('on w-1,')
   },
 )

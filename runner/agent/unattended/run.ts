@@ -186,7 +186,8 @@ function unlistedProblem(unlisted: readonly string[], updated: readonly string[]
   return new Problem({
     code: 'updates.unknown',
     what: `apt cannot list the pending updates on ${listNames(unlisted)}, so they were not installed${others}`,
-    remedy: 'Run `apt-get update` and `apt-get --simulate upgrade` there, and fix the error that they print.',
+    remedy:
+      'Run `apt-get update` and `apt-get --simulate upgrade` there, and fix the errors and warnings that they print.',
     retry: 'later',
   })
 }

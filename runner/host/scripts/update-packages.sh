@@ -12,7 +12,12 @@ source ./helpers.sh
 source ./updates.sh
 note_kernels
 source ./dpkg-repair.sh
-if [ "$MODE" = apply ]; then refresh && echo "$NOW" > /var/lib/slipway/lists; else ensure_recent_lists || report_change "package lists"; fi
+if [ "$MODE" = apply ]; then
+  refresh
+  record_refresh "$(cat "$staged")" || { tail -n 10 "$staged" >&2; fail "apt cannot read the security archive, so its updates are unknown"; }
+else
+  ensure_recent_lists || report_change "package lists"
+fi
 if ! updates; then
   case "$apt_output" in *"invalid for APT::Default-Release"*) fail "the package sources include no security archive, so security updates cannot be identified" ;; esac
   printf '%s\n' "$apt_output" | tail -n 10 >&2

@@ -4,12 +4,31 @@
 # It does not list held packages, or updates that would remove another package.
 # shellcheck disable=SC2034 # The including script reads `waiting`.
 
-# Refreshes the package lists if they are over six hours old, since apt's timers are disabled. False if that fails.
+# record_refresh ERRORS: judges `apt-get update` by what it printed. Its exit status is 0 if a source is unreachable or its key has
+# expired, and 100 if any source is gone. False unless the security archive was read; sets $partial if another source was not.
+record_refresh() {
+  partial=
+  while IFS= read -r line; do
+    case "$line" in 'E: Some index files failed'*) continue ;; 'E: '* | 'W: Failed to fetch '*) ;; *) continue ;; esac
+    case "$line" in
+      *'-security InRelease'* | *'-security Release'* | *dists[/_]*-security[/_]*) return 1 ;;
+      *[a-z]:/*) partial=yes ;;
+      # An error that names no source, such as a held lock, concerns them all.
+      *) return 1 ;;
+    esac
+  done <<< "$1"
+  printf '%s\n' "$NOW" "$partial" > /var/lib/slipway/lists
+}
+# Refreshes the package lists if they are over six hours old, since apt's timers are disabled. Results as for `record_refresh`.
 ensure_recent_lists() {
-  fetched=0
-  if [ -r /var/lib/slipway/lists ]; then read -r fetched < /var/lib/slipway/lists || true; fi
-  if [ $((NOW - fetched)) -lt 21600 ]; then return 0; fi
-  timeout 60 apt-get -q -y update >/dev/null 2>&1 && echo "$NOW" > /var/lib/slipway/lists
+  fetched=0 partial=
+  if [ -r /var/lib/slipway/lists ]; then { read -r fetched; read -r partial; } < /var/lib/slipway/lists || true; fi
+  # The age is negative after the runner's clock was corrected.
+  age=$((NOW - fetched))
+  if [ "${age#-}" -lt 21600 ] && { [ -z "$partial" ] || [ "$WHICH" = security ]; }; then return 0; fi
+  # With apt's default timeout and retries, one unresponsive source would outlast the limit.
+  errors=$(timeout 60 apt-get -q -y -o Acquire::http::Timeout=20 -o Acquire::Retries=1 update 2>&1 >/dev/null)
+  case "$?:$errors" in 0:* | 100:*'E: '*) record_refresh "$errors" ;; *) return 1 ;; esac
 }
 # updates: sets $waiting to the upgradable packages. False if apt fails, with its output in $apt_output.
 updates() {

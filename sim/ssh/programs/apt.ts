@@ -143,52 +143,79 @@ async function takeLock(
   return { waited }
 }
 
-async function update({ host }: Call): Promise<CommandResult> {
+/** How apt reports a source that it could not refresh. */
+interface FetchFailure {
+  readonly why: string
+  readonly messages: string
+  /** False if apt only warns, and exits 0. */
+  readonly isError: boolean
+}
+
+/** As observed with apt 2.6.2: the old lists of a source that fails stay in use, and only some failures are errors. */
+async function update({ host, argv }: Call): Promise<CommandResult> {
   await host.clock.work(UPDATE_MS)
+  const isStrict = argv.some((word) => /^(--error-on|APT::Update::Error-Mode)=any$/i.test(word))
+  const before = new Set(host.lists)
   let stdout = ''
-  let warnings = ''
-  let errors = ''
-  let at = 0
+  let stderr = ''
+  let exit = 0
   host.lists.clear()
-  for (const source of sourcesOf(host)) {
-    at += 1
-    const { uri, suite } = source
-    const label = `${uri.replace(/\/$/, '')} ${suite === '/' ? '' : suite}`
-    const repository = repositoryAt(uri, suite)
-    if (uri.startsWith('file:')) {
-      stdout += `Get:${at} ${label} InRelease\nIgn:${at} ${label} InRelease\nGet:${at} ${label} Release\nErr:${at} ${label} Release\n  File not found - ${uri.slice(5)}/./Release (2: No such file or directory)\n`
-      errors += `E: The repository '${label} Release' does not have a Release file.\n`
-      continue
-    }
-    if (repository === undefined) {
-      stdout += `Err:${at} ${label} InRelease\n  403  Forbidden\n`
-      errors += `E: Failed to fetch ${uri.replace(/\/$/, '')}/InRelease  403  Forbidden\nE: The repository '${label} InRelease' is not signed.\n`
-      continue
-    }
-    if (!source.trusted && !keyFound(host, source)) {
-      const expired = keyringExpired(host.disk.text(source.signedBy ?? '') ?? '', repository)
-      const [failed, why] =
-        host.spec.os.version === '13'
-          ? [
-              'OpenPGP signature verification failed',
-              `Sub-process /usr/bin/sqv returned an error code (1), error message is: ${expired ? `Signing key on ${repository.keyId} is bad:            The primary key is not live   because: Expired on 2026-12-29T00:00:00Z` : `Missing key ${repository.keyId}, which is needed to verify signature.`}`,
-            ]
-          : [
-              'GPG error',
-              expired
-                ? `The following signatures were invalid: EXPKEYSIG ${repository.keyId} ${repository.key}`
-                : `The following signatures couldn't be verified because the public key is not available: NO_PUBKEY ${repository.keyId}`,
-            ]
-      stdout += `Get:${at} ${label} InRelease [1186 B]\nErr:${at} ${label} InRelease\n  ${why}\n`
-      warnings += `W: ${failed}: ${label} InRelease: ${why}\n`
-      errors += `E: The repository '${label} InRelease' is not signed.\n`
-      continue
-    }
-    stdout += `Get:${at} ${label} InRelease [151 kB]\n`
-    host.lists.add(listKey(source))
+  for (const [index, source] of sourcesOf(host).entries()) {
+    const hasLists = before.has(listKey(source))
+    const failure = fetchFailure(host, source, hasLists, isStrict)
+    if (failure === undefined || hasLists) host.lists.add(listKey(source))
+    const item = `${index + 1} ${labelOf(source)} InRelease`
+    stdout += failure === undefined ? `Get:${item} [151 kB]\n` : `Err:${item}\n  ${failure.why}\n`
+    stderr += failure?.messages ?? ''
+    if (failure?.isError === true) exit = 100
   }
+  if (stderr.includes('Failed to fetch'))
+    stderr += `${exit === 0 ? 'W' : 'E'}: Some index files failed to download. They have been ignored, or old ones used instead.\n`
   host.mutated('apt-get update')
-  return { stdout: `${stdout}${READING}`, stderr: warnings + errors, exit: errors === '' ? 0 : 100 }
+  return { stdout: `${stdout}${READING}`, stderr, exit }
+}
+
+const labelOf = ({ uri, suite }: Source): string => `${uri.replace(/\/$/, '')} ${suite === '/' ? '' : suite}`
+
+function fetchFailure(host: SimHost, source: Source, hasLists: boolean, isStrict: boolean): FetchFailure | undefined {
+  const { uri, suite } = source
+  const label = labelOf(source)
+  const url = `${uri.replace(/\/$/, '')}/${suite.endsWith('/') ? '' : `dists/${suite}/`}InRelease`
+  const error = (why: string, messages: string): FetchFailure => ({ why, messages, isError: true })
+  const warning = (why: string, cause = ''): FetchFailure => ({
+    why,
+    messages: `${cause}${isStrict ? 'E' : 'W'}: Failed to fetch ${url}  ${why}\n`,
+    isError: isStrict,
+  })
+  const unsigned = `E: The repository '${label} InRelease' is not signed.\n`
+  if (host.unreachableArchives.has(uri)) return warning(`Temporary failure resolving '${new URL(uri).hostname}'`)
+  if (uri.startsWith('file:'))
+    return error(
+      `File not found - ${uri.slice(5)}/./Release (2: No such file or directory)`,
+      `E: The repository '${label} Release' does not have a Release file.\n`,
+    )
+  const repository = repositoryAt(uri, suite)
+  if (repository === undefined) return error('403  Forbidden', `E: Failed to fetch ${url}  403  Forbidden\n${unsigned}`)
+  if (source.trusted || keyFound(host, source)) return undefined
+  const expired = keyringExpired(host.disk.text(source.signedBy ?? '') ?? '', repository)
+  const [failed, why] =
+    host.spec.os.version === '13'
+      ? [
+          'OpenPGP signature verification failed',
+          `Sub-process /usr/bin/sqv returned an error code (1), error message is: ${expired ? `Signing key on ${repository.keyId} is bad:            The primary key is not live   because: Expired on 2026-12-29T00:00:00Z` : `Missing key ${repository.keyId}, which is needed to verify signature.`}`,
+        ]
+      : [
+          'GPG error',
+          expired
+            ? `The following signatures were invalid: EXPKEYSIG ${repository.keyId} ${repository.key}`
+            : `The following signatures couldn't be verified because the public key is not available: NO_PUBKEY ${repository.keyId}`,
+        ]
+  const cause = `${failed}: ${label} InRelease: ${why}\n`
+  if (!hasLists) return error(why, `W: ${cause}${unsigned}`)
+  return warning(
+    why,
+    `W: An error occurred during the signature verification. The repository is not updated and the previous index files will be used. ${cause}`,
+  )
 }
 
 function keyFound(host: SimHost, source: Source): boolean {

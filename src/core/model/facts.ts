@@ -298,7 +298,7 @@ export interface UpdateFacts {
   readonly packages: readonly string[]
   /** An earlier update still needs a reboot. */
   readonly restart?: true
-  /** apt failed or timed out. */
+  /** apt failed, timed out or could not read a source of such updates. `packages` holds those of the other sources, if any. */
   readonly unknown?: true
 }
 

@@ -16,7 +16,9 @@ export function needsOsUpdates({ spec }: PlanContext, view: MachineView): boolea
   const { host, skipped } = view
   if (osPackages === undefined || skipped || (isMember(view) && host?.reachable !== true)) return false
   const observed = host?.updates
-  return observed?.which !== osPackages || observed.packages.length > 0 || observed.restart === true
+  if (observed?.which !== osPackages || observed.packages.length > 0) return true
+  // Without the security archive the step would fail, after the node was drained.
+  return observed.restart === true && observed.unknown !== true
 }
 
 /**
@@ -47,7 +49,7 @@ export function unknownUpdateNotes({ spec, machines }: PlanContext): readonly st
   const names = machines.filter(({ host }) => host?.updates?.unknown === true).map(({ machine }) => machine.name)
   if (spec.upgrades.osPackages === undefined || names.length === 0) return []
   return [
-    `Cannot list pending updates on ${listNames(names)}. Check \`apt-get update\` and \`apt-get --simulate upgrade\` there`,
+    `Cannot list pending updates on ${listNames(names)}, so security fixes may be missing. Check the warnings and errors of \`apt-get update\` and \`apt-get --simulate upgrade\` there`,
   ]
 }
 

@@ -316,9 +316,11 @@ test('uncordons a node whose drain was interrupted as soon as Git is reachable a
   expect(await poll()).toEqual([BACKUP, ...update('w-1')])
 })
 
-test('updates the other nodes if apt cannot list the updates of one, and names it instead of reporting success', async () => {
+test('updates the other nodes if one cannot reach its security archive, and names it instead of reporting success', async () => {
   const { hosts } = site.world
   const broken = '/etc/apt/sources.list.d/broken.list'
+  host('w-2').unreachableArchives.add('http://deb.debian.org/debian-security')
+  // This source stays broken, and hides nothing.
   hosts.writeFile('w-2', broken, 'deb https://packages.example.org/gone stable main\n')
   hosts.writeFile('w-2', '/var/lib/slipway/lists', '0\n')
   outdate('w-1')
@@ -330,9 +332,10 @@ test('updates the other nodes if apt cannot list the updates of one, and names i
     problem: { code: 'updates.unknown', what: expect.stringMatching(/apt .* on w-2.* updated w-1/) },
   })
 
-  hosts.writeFile('w-2', broken, '')
+  host('w-2').unreachableArchives.clear()
   now += HOUR_MS
   expect(await poll()).toEqual([BACKUP, ...update('w-2')])
+  hosts.writeFile('w-2', broken, '')
   expect(reported?.result).toMatchObject({ state: 'succeeded', machines: ['w-1', 'w-2'] })
 })
 

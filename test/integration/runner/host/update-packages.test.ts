@@ -73,6 +73,25 @@ describe('OS updates', () => {
     expect(await updates()).toEqual([])
   })
 
+  test('reports a node that loses its security archive, and updates it despite another broken source', async () => {
+    age('w-1', 'openssl')
+    const reviewed = await plan()
+    host('w-1').unreachableArchives.add('http://deb.debian.org/debian-security')
+    site.world.hosts.writeFile('w-1', '/var/lib/slipway/lists', '0\n')
+    site.world.hosts.writeFile('w-1', '/run/reboot-required', '')
+    const { steps, notes } = await plan()
+    expect(steps.filter(({ machine }) => machine === 'w-1')).toEqual([])
+    expect(notes).toEqual([expect.stringContaining('pending updates on w-1')])
+    expect((await site.run(reviewed)).outcome).toMatchObject({
+      failed: [{ problem: { code: 'host.update', what: expect.stringContaining('security archive') } }],
+    })
+
+    host('w-1').unreachableArchives.clear()
+    site.world.hosts.writeFile('w-1', '/etc/apt/sources.list.d/gone.list', 'deb https://example.org/gone stable main\n')
+    expect((await site.run(await plan())).outcome).toEqual({ outcome: 'succeeded' })
+    expect(host('w-1').packages.get('openssl')?.version).toBe('3.0.17-1~deb12u3')
+  })
+
   test('resumes after a power failure during the installation', async () => {
     age('w-1', 'openssl')
     const rest = await plan()

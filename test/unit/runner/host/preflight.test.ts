@@ -35,8 +35,9 @@ test.for([{}, { os: 'debian-13' }] as const)('renews or reports an expired signi
   await expire()
   expect(await prepare()).toEqual({ outcome: 'succeeded' })
 
-  // Now no renewed key can be fetched.
+  // Now no renewed key can be fetched, and apt has no earlier lists to fall back on.
   await expire()
+  hosts.host('cp-1').lists.clear()
   await hosts.runAsRoot('cp-1', "printf '#!/bin/sh\\nexit 100\\n' > /usr/lib/apt/apt-helper")
   expect(JSON.stringify(await prepare())).toMatch(/"code":"host\.signing-key-expired","what":"cp-1: [^"]*pkgs\.k8s\.io/)
 })
