@@ -15,6 +15,14 @@ const CONTROL_PLANES: Readonly<Record<BuiltSpec['kubernetes']['distribution'], C
   // K3s enforces no minimum size.
   k3s: { ...WORKER, ports: [6443, KUBELET_PORT, 10_257, 10_259] },
 }
+type KubeletNeeds = Pick<HostNeeds, 'freePercent' | 'inheritsLoopbackDns'>
+
+const KUBELETS: Readonly<Record<BuiltSpec['kubernetes']['distribution'], KubeletNeeds>> = {
+  // The kubelet's default `evictionHard`.
+  kubeadm: { freePercent: { images: 15, kubelet: 10 }, inheritsLoopbackDns: true },
+  // K3s lowers the thresholds, and replaces an unusable resolv.conf with public DNS servers.
+  k3s: { freePercent: { images: 5, kubelet: 5 }, inheritsLoopbackDns: false },
+}
 const IMAGE_DIRECTORIES: Readonly<Record<HostRecipe['runtime']['kind'], string>> = {
   containerd: '/var/lib/containerd',
   crio: '/var/lib/containers/storage',
@@ -31,6 +39,7 @@ export function hostNeeds(spec: BuiltSpec, machine: Machine, recipe: HostRecipe)
   const storageDir = runtime.kind === 'containerd' ? runtime.storageDir : undefined
   return {
     ...(machine.role === 'control-plane' ? CONTROL_PLANES[spec.kubernetes.distribution] : WORKER),
+    ...KUBELETS[spec.kubernetes.distribution],
     reserved: {
       milliCpu: cpu === undefined ? 0 : (milliCpu(cpu) ?? 0),
       memoryMiB: memory === undefined ? 0 : (memoryMebibytes(memory) ?? 0) + EVICTION_MIB,

@@ -24,6 +24,8 @@ export function parseInspection(stdout: string, ran: { readonly from: number; re
   const [id, time, memoryKiB] = [text('os'), number('time'), number('memory')]
   const [directory, fileSystem] = [text('image-directory'), text('file-system')]
   const [[packages], [ports]] = [all('packages'), all('ports')]
+  const [images, kubelet] = [freePercent(text('image-space')), freePercent(text('kubelet-space'))]
+  const resolver = text('resolver')
   return {
     isMember: text('member') === 'yes',
     os: id === undefined ? undefined : { id, version: text('version') ?? '', arch: text('arch') ?? '' },
@@ -36,6 +38,8 @@ export function parseInspection(stdout: string, ran: { readonly from: number; re
     cores: number('cores'),
     memoryMiB: memoryKiB && Math.floor(memoryKiB / 1024),
     imageStore: directory === undefined || fileSystem === undefined ? undefined : { directory, fileSystem },
+    freePercent: images === undefined || kubelet === undefined ? undefined : { images, kubelet },
+    resolver: resolver === undefined ? undefined : { file: resolver, nameservers: all('nameserver') },
     zfsVersion: text('zfs'),
     missingModules: names('missing-module'),
     conflictingPackages: packages === undefined ? undefined : installed(packages),
@@ -46,6 +50,12 @@ export function parseInspection(stdout: string, ran: { readonly from: number; re
         : FIREWALLS.map((name) => ({ name, lines: all(name) })).filter((firewall) => firewall.lines.length > 0),
     otherKubernetes: text('kubernetes'),
   }
+}
+
+/** @param space - A file system's size and its available space. */
+function freePercent(space = ''): number | undefined {
+  const [, size, available] = /^([1-9]\d*) (-?\d+)$/.exec(space) ?? []
+  return size === undefined ? undefined : (100 * Number(available)) / Number(size)
 }
 
 function cgroupsOf(all: (key: string) => readonly string[]): HostInspection['cgroups'] {

@@ -5,7 +5,7 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { openWorkspace, readBuildable } from '../workspace/clusters.ts'
 import type { Call } from '../call.ts'
 import type { Finding } from '../../core/health/finding.ts'
-import { findingText, runCheck } from './finding.ts'
+import { findingText, runCheck, summaryText } from './finding.ts'
 import { forgeFindings } from './forges/index.ts'
 import { binaryFindings } from './programs.ts'
 import { remoteFindings } from './remote.ts'
@@ -78,9 +78,8 @@ export async function runDoctor({
       show(denialFindings(spec, config))
     }
   json({ findings })
-  const bad = findings.filter(({ state }) => state === 'problem').length
-  print(bad === 0 ? '\n✔ No problems found.\n' : `\n✖ ${count(bad, 'problem')} found.\n`)
-  return bad === 0 ? 0 : 1
+  print(`\n${summaryText(findings)}`)
+  return findings.some(({ state }) => state === 'problem') ? 1 : 0
 }
 
 /** Only a warning, because another runner may serve the cluster. */

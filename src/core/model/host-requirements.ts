@@ -14,6 +14,10 @@ export interface HostNeeds {
   readonly imageDirectory: string
   /** A directory in the host's own containerd configuration takes the place of `imageDirectory`. */
   readonly inheritsImageDirectory: boolean
+  /** With less free space, the kubelet reports disk pressure and admits no pod. */
+  readonly freePercent: { readonly images: number; readonly kubelet: number }
+  /** Pods get the host's DNS servers even if they are on loopback, where a pod reaches only itself. */
+  readonly inheritsLoopbackDns: boolean
   /** Packages that apt would remove to install the container runtime. */
   readonly conflictingPackages: readonly string[]
   /** The TCP ports that Kubernetes listens on. */
@@ -46,6 +50,10 @@ export interface HostInspection {
   readonly cores: number | undefined
   readonly memoryMiB: number | undefined
   readonly imageStore: { readonly directory: string; readonly fileSystem: string } | undefined
+  /** The free space of the file systems for container images and for /var/lib/kubelet. */
+  readonly freePercent: { readonly images: number; readonly kubelet: number } | undefined
+  /** The resolv.conf that the kubelet would read. */
+  readonly resolver: { readonly file: string; readonly nameservers: readonly string[] } | undefined
   readonly zfsVersion: string | undefined
   readonly missingModules: readonly string[]
   readonly conflictingPackages: readonly string[] | undefined

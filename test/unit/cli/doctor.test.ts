@@ -6,6 +6,7 @@ import { siteKey } from '../../../runner/state/file-keys.ts'
 import { type SimWorld, simWorld } from '../../../sim/lan-world/world.ts'
 import { yamlDocument } from '../../../src/core/gitops/manifest.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
+import { summaryText } from '../../../src/cli/doctor/finding.ts'
 import { slipway, temporaryRepository } from './console.ts'
 
 const TOKEN = { id: 'slipway@pve!runner', secret: '11111111-2222-4333-8444-555555555555' }
@@ -236,4 +237,12 @@ test('reports a missing remote with the same message as render', async () => {
   expect((await slipway(folder, ['doctor'])).out).toContain('✔ remote: ssh://git@github.com/ada/homelab.git')
   rmSync(join(folder, '.git'), { recursive: true })
   expect(await both()).toContain('git init')
+})
+
+test.each([
+  [['fine', 'not-looked-at'], '✔ No problems found.\n'],
+  [['fine', 'warning'], '! 1 warning found.\n'],
+  [['warning', 'problem'], '✖ 1 problem found.\n'],
+] as const)('the summary of %j is %j', (states, summary) => {
+  expect(summaryText(states.map((state) => ({ about: 'runner.yaml', state, what: '' })))).toBe(summary)
 })

@@ -81,8 +81,20 @@ if [ -n "$INHERITS" ]; then
   directory=${containerd_root:-$directory}
 fi
 echo "image-directory=$directory"
-while [ ! -e "$directory" ] && [ "${directory%/*}" != "$directory" ]; do directory=${directory%/*}; done
-directory=$(readlink -f "${directory:-/}")
+# existing PATH: sets $directory to the path, or to its nearest ancestor that exists.
+existing() {
+  directory=$1
+  while [ ! -e "$directory" ] && [ "${directory%/*}" != "$directory" ]; do directory=${directory%/*}; done
+  directory=$(readlink -f "${directory:-/}")
+}
+# space KEY: prints the size and the available space of the file system of $directory, in KiB.
+space() {
+  while read -r _ size _ available _; do
+    case "$available" in *[0-9]) echo "$1=$size $available" ;; esac
+  done <<< "$(df -P -k "$directory" 2>/dev/null)"
+}
+existing "$directory"
+space image-space
 # The deepest mount at or above the directory counts, and the last of several at one path.
 file_system='' deepest=0
 if [ -n "$directory" ] && [ -r /proc/mounts ]; then
@@ -93,6 +105,20 @@ if [ -n "$directory" ] && [ -r /proc/mounts ]; then
 fi
 echo "file-system=$file_system"
 show zfs /sys/module/zfs/version
+existing /var/lib/kubelet
+space kubelet-space
+
+# With systemd-resolved, kubeadm gives the kubelet the list of its upstream servers. That file outlasts the service.
+resolver=/run/systemd/resolve/resolv.conf
+if [ ! -e "$resolver" ] || ! { grep -qE '^nameserver[[:space:]]+127\.0\.0\.53' /etc/resolv.conf || systemctl is-active -q systemd-resolved; } 2>/dev/null; then
+  resolver=/etc/resolv.conf
+fi
+if [ -r "$resolver" ]; then
+  echo "resolver=$resolver"
+  while read -r key value _; do
+    if [ "$key" = nameserver ]; then echo "nameserver=$value"; fi
+  done <<< "$(cat "$resolver")"
+fi
 
 if [ -z "$PACKAGES" ]; then
   echo packages=

@@ -21,6 +21,10 @@ const CONTROLLERS = ['cpu', 'cpuset', 'pids']
 const WITHOUT_OVERLAY = /^(overlay|aufs|ecryptfs|nfs4?|cifs|smb3|9p|vfat|exfat|ntfs3?|fuseblk|squashfs)$/
 /** OpenZFS supports overlayfs since 2.2. */
 const ZFS_WITHOUT_OVERLAY = /^([01]\.|2\.[01]\.)/
+/** Addresses at which a pod would reach itself. */
+const LOOPBACK = /^((::ffff:)?127\.|0\.0\.0\.0$|[0:]+:0*1?(%|$))/i
+/** The kubelet passes on no more than these. */
+const MAX_NAMESERVERS = 3
 
 const REQUIREMENTS: readonly Requirement[] = [
   { subject: 'the container settings', check: checkContainer },
@@ -29,6 +33,8 @@ const REQUIREMENTS: readonly Requirement[] = [
   { subject: 'the memory and cores', check: checkSize },
   { subject: 'the memory and cores', check: checkReservation, alsoForMembers: true },
   { subject: 'the file system for container images', check: checkImageStore },
+  { subject: 'the free disk space', check: checkFreeSpace },
+  { subject: '/etc/resolv.conf', check: checkResolver },
   { subject: 'the kernel modules', check: checkModules },
   { subject: 'the installed packages', check: checkOtherRuntimes },
   { subject: 'the listening ports', check: checkPorts },
@@ -64,7 +70,7 @@ function unreadable(name: string, subject: string): UnmetRequirement {
   return {
     code: 'host.look',
     what: `cannot read ${subject} of ${name}`,
-    remedy: `Check that root on ${name} can read /proc and /sys, and can run dpkg-query and the firewall's own command.`,
+    remedy: `Check that root on ${name} can read /proc, /sys and /etc/resolv.conf, and can run df, dpkg-query and the firewall's own command.`,
   }
 }
 
@@ -167,6 +173,29 @@ function checkImageStore({ imageStore, zfsVersion }: HostInspection, _: HostNeed
   if (fileSystem !== 'zfs') return WITHOUT_OVERLAY.test(fileSystem) ? unusable(fileSystem) : undefined
   if (zfsVersion === undefined) return 'unknown'
   return ZFS_WITHOUT_OVERLAY.test(zfsVersion) ? unusable(`ZFS ${zfsVersion}`, ', or upgrade to ZFS 2.2') : undefined
+}
+
+function checkFreeSpace({ freePercent: free, imageStore }: HostInspection, needs: HostNeeds, name: string): Verdict {
+  if (free === undefined) return 'unknown'
+  const full = (directory: string, percent: number): UnmetRequirement => ({
+    code: 'host.disk-space',
+    what: `${directory} on ${name} has less than ${percent}% of free disk space, so the kubelet would admit no pod`,
+    remedy: 'Delete files or enlarge that file system, and leave a few more GiB for container images.',
+  })
+  const { images, kubelet } = needs.freePercent
+  if (free.images < images) return full(imageStore?.directory ?? needs.imageDirectory, images)
+  return free.kubelet < kubelet ? full('/var/lib/kubelet', kubelet) : undefined
+}
+
+function checkResolver({ resolver }: HostInspection, needs: HostNeeds, name: string): Verdict {
+  if (!needs.inheritsLoopbackDns) return undefined
+  if (resolver === undefined) return 'unknown'
+  if (!resolver.nameservers.slice(0, MAX_NAMESERVERS).some((address) => LOOPBACK.test(address))) return undefined
+  return {
+    code: 'host.resolver',
+    what: `${resolver.file} on ${name} has a nameserver on loopback, so CoreDNS would forward queries to itself and crash`,
+    remedy: `Configure ${name} to use only DNS servers that pods can reach, such as your router. For a DNS server on ${name} itself, use its LAN address.`,
+  }
 }
 
 function checkModules(host: HostInspection, _: HostNeeds, name: string): Verdict {

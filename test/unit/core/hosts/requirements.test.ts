@@ -6,7 +6,7 @@ import type { HostInspection } from '../../../../src/core/model/host-requirement
 import { createPlanContext } from '../../../../src/core/planner/create-context.ts'
 import { requirementsDigest, uninspectedHosts } from '../../../../src/core/planner/hosts/new-hosts.ts'
 import { unmetRequirements } from '../../../../src/core/planner/hosts/requirements.ts'
-import { applied, homeSpec, host, planOf } from '../plan-spec.ts'
+import { applied, homeSpec, host, k3sOf, planOf } from '../plan-spec.ts'
 
 const CONTROL_PLANE = host('cp-1', { role: 'control-plane', address: '10.4.0.11' })
 const spec = homeSpec({ providers: {}, machines: [CONTROL_PLANE, host('w-1')] })
@@ -24,6 +24,8 @@ const FIT: HostInspection = {
   cores: 2,
   memoryMiB: 1700,
   imageStore: { directory: '/var/lib/containerd', fileSystem: 'ext4' },
+  freePercent: { images: 15, kubelet: 10 },
+  resolver: { file: '/etc/resolv.conf', nameservers: ['10.4.0.1', 'fd00::1'] },
   zfsVersion: undefined,
   missingModules: [],
   conflictingPackages: [],
@@ -32,6 +34,7 @@ const FIT: HostInspection = {
   otherKubernetes: undefined,
 }
 const on = (fileSystem: string) => ({ imageStore: { directory: '/var/lib/containerd', fileSystem } })
+const asking = (...nameservers: string[]) => ({ resolver: { file: '/etc/resolv.conf', nameservers } })
 const unmet = (found: Partial<HostInspection>, name = 'cp-1') =>
   unmetRequirements(name, { ...FIT, ...found }, needsOf(name))
 const codes = (found: Partial<HostInspection>, name?: string) => unmet(found, name).map(({ code }) => code)
@@ -46,6 +49,12 @@ test.each<[Partial<HostInspection>, string[]]>([
   [{ cores: 1, ...on('nfs4') }, ['host.too-small', 'host.file-system']],
   [{ ...on('zfs'), zfsVersion: '2.1.5-1' }, ['host.file-system']],
   [{ ...on('zfs'), zfsVersion: '2.2.0' }, []],
+  [{ freePercent: { images: 14.9, kubelet: 50 } }, ['host.disk-space']],
+  [{ freePercent: { images: 50, kubelet: 9.9 } }, ['host.disk-space']],
+  [asking('10.4.0.1', '127.0.1.1'), ['host.resolver']],
+  [asking('::1'), ['host.resolver']],
+  [asking('10.4.0.1', '10.4.0.2', '10.4.0.3', '127.0.0.1'), []],
+  [{ isMember: true, ...asking('127.0.0.1'), freePercent: { images: 1, kubelet: 1 } }, []],
   [{ container: 'lxc' }, []],
   [{ container: 'lxc', withheld: ['kernel.panic'] }, ['host.container']],
   [{ conflictingPackages: ['docker.io'] }, ['host.removes-others']],
@@ -55,6 +64,12 @@ test.each<[Partial<HostInspection>, string[]]>([
   [{ os: { id: 'rocky', version: '9', arch: 'amd64' }, conflictingPackages: undefined }, ['plan.unsupported-host']],
 ])('a control plane with %j fails %j', (found, expected) => {
   expect(codes(found)).toEqual(expected)
+})
+
+test('K3s copes with a resolver on loopback and with a fuller disk', () => {
+  const needs = blueprint({ ...spec, kubernetes: k3sOf('1.36.3') }).hostNeeds!('w-1')!
+  const found = { ...FIT, ...asking('127.0.0.1'), freePercent: { images: 5, kubelet: 5 } }
+  expect(unmetRequirements('w-1', found, needs)).toEqual([])
 })
 
 test('a worker may be small, and needs fewer ports', () => {
@@ -68,6 +83,8 @@ test.each([
   'cores',
   'memoryMiB',
   'imageStore',
+  'freePercent',
+  'resolver',
   'conflictingPackages',
   'listeningPorts',
   'firewalls',

@@ -212,6 +212,9 @@ describe('preparing a host', () => {
   test("reports a full disk with the host's error", async () => {
     await using site = await vmSite()
     await site.run(site.lan, site.plan(), MAKING)
+    // The disk fills up only after the requirements were checked.
+    for (const { name } of site.lan.spec.machines)
+      site.world.hosts.writeFile(name, '/usr/local/bin/df', '#!/bin/bash\necho /dev/sda1 1000 100 900 10% /\n', 0o755)
     site.world.setFaults({ hosts: { diskFull: { probability: 1, match: 'bash -s' } } })
     const { outcome } = await site.run(site.lan, site.plan(), ['prepare-host'])
     expect(outcome).toMatchObject({ failed: [{ problem: { code: 'host.prepare', retry: 'later' } }] })

@@ -33,6 +33,8 @@ test.each<[Record<string, string>, string[]]>([
   [{ '/run/systemd/container': 'lxc\n' }, ['host.container']],
   [{ '/run/systemd/container': 'lxc\n', '/dev/kmsg': '' }, []],
   [{ '/usr/local/bin/date': '#!/bin/bash\necho 1000000000\n' }, ['host.clock']],
+  [{ '/usr/local/bin/df': '#!/bin/bash\necho /dev/sda1 1000 970 30 97% /\n' }, ['host.disk-space']],
+  [{ '/usr/local/bin/df': FAILS }, ['host.look']],
   [{ '/usr/local/bin/dpkg-query': FAILS }, ['host.look']],
   [{ '/etc/iptables/rules.v4': '', '/usr/local/sbin/iptables': FAILS }, ['host.look']],
   [
@@ -44,6 +46,27 @@ test.each<[Record<string, string>, string[]]>([
     const result = await inspectRequirements(targetOf(site.spec.machines[1]!, site.lan), site.lan)
     expect(result?.unmet.map(({ code }) => code)).toEqual(codes)
   }),
+)
+
+test.each([
+  ['127.0.0.53', '10.4.0.1', 'running', []],
+  ['127.0.0.53', '127.0.0.1', 'running', ['host.resolver']],
+  ['127.0.0.1', '10.4.0.1', 'running', []],
+  ['127.0.0.1', '10.4.0.1', 'stopped', ['host.resolver']],
+])(
+  'a host that asks %s, and whose systemd-resolved asks %s and is %s, fails %j',
+  async (own, upstream, state, codes) => {
+    const configure = (first: string, second: string, verb: string) =>
+      site.world.hosts.runAsRoot(
+        'w-1',
+        `printf 'nameserver ${first}' > /etc/resolv.conf; echo 'nameserver ${second}' > /run/systemd/resolve/resolv.conf
+systemctl ${verb} systemd-resolved`,
+      )
+    await configure(own, upstream, state === 'running' ? 'start' : 'stop')
+    const result = await inspectRequirements(targetOf(site.spec.machines[1]!, site.lan), site.lan)
+    await configure('10.4.0.1', '10.4.0.1', 'start')
+    expect(result?.unmet.map(({ code }) => code)).toEqual(codes)
+  },
 )
 
 test('doctor, the plan and the run name the same obstacle, and no host is changed', () =>
