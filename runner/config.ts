@@ -36,13 +36,23 @@ const Tls = z.discriminatedUnion('check', [
   }),
 ])
 
+const ProxmoxUrl = z.url({ protocol: /^https$/, error: 'must be an address such as https://pve1.lan:8006' })
+
 const ProxmoxConnection = z.strictObject({
   kind: z.literal('proxmox').describe('A Proxmox VE cluster or node'),
-  url: z
-    .url({ protocol: /^https$/, error: 'must be an address such as https://pve1.lan:8006' })
-    .describe('https://host:8006 of any node of the Proxmox cluster'),
+  url: ProxmoxUrl.describe('https://host:8006 of any node of the Proxmox cluster'),
   tokenFile: z.string().describe('File with `USER@REALM!TOKENID=UUID`, mode 0600'),
   tls: Tls.describe("How the server's certificate is verified"),
+  fallbacks: z
+    .array(
+      z.strictObject({
+        url: ProxmoxUrl.describe('https://host:8006 of another node of the same Proxmox cluster'),
+        tls: Tls.optional().describe("Defaults to the connection's. A fingerprint differs from node to node"),
+      }),
+    )
+    .max(8)
+    .optional()
+    .describe('Other nodes to use, in this order, while the one in `url` is unreachable'),
 })
 export type ProxmoxConnection = z.infer<typeof ProxmoxConnection>
 
@@ -429,11 +439,13 @@ function withHome(path: string, base: string): string | undefined {
 function withPaths(connection: Connection, path: (value: string) => string): Connection {
   switch (connection.kind) {
     case 'proxmox': {
-      const { tls } = connection
+      const { tls, fallbacks } = connection
+      const resolved = (one: typeof tls): typeof tls => (one.check === 'ca' ? { ...one, file: path(one.file) } : one)
       return {
         ...connection,
         tokenFile: path(connection.tokenFile),
-        tls: tls.check === 'ca' ? { ...tls, file: path(tls.file) } : tls,
+        tls: resolved(tls),
+        ...(fallbacks && { fallbacks: fallbacks.map((one) => (one.tls ? { ...one, tls: resolved(one.tls) } : one)) }),
       }
     }
     case 'tailnet':

@@ -46,7 +46,7 @@ export async function gatherFacts(spec: ClusterSpec, lan: ClusterLan, before?: F
     return withEarlierDumps(imported, before)
   }
   await lan.distribution.facts.refreshCredentials(lan)
-  const pendingInventories = readInventories(spec, lan)
+  const pendingInventories = readInventories(spec, lan, before)
   const pendingHosts = allHosts([...spec.machines, ...formerHosts(spec, before)], async (machine) => {
     const host = await hostFacts(spec, machine, lan)
     if (host !== undefined || lan.keys.kubeconfig() !== undefined) return host
@@ -60,7 +60,7 @@ export async function gatherFacts(spec: ClusterSpec, lan: ClusterLan, before?: F
   ])
   const machines = machineFacts(spec, inventories, hosts)
   const infrastructure = providerFacts(inventories)
-  const destroyed = 'apiSilent' in kubernetes && isDestroyed(spec, lan, machines, infrastructure.strays)
+  const destroyed = 'apiSilent' in kubernetes && isDestroyed(spec, lan, machines, infrastructure)
   if (destroyed) lan.keys.forgetKubeconfig()
   const now: Facts = {
     cluster: spec.name,
@@ -121,8 +121,13 @@ async function clusterFacts(
 }
 
 /** True if the cluster is to be destroyed, and no machine or stray VM has anything of it left. */
-function isDestroyed(spec: ClusterSpec, lan: Lan, machines: Facts['machines'], strays: Facts['strays']): boolean {
-  if (spec.lifecycle !== 'destroy' || strays.length > 0) return false
+function isDestroyed(
+  spec: ClusterSpec,
+  lan: Lan,
+  machines: Facts['machines'],
+  { strays, unreachableVms }: Pick<Facts, 'strays' | 'unreachableVms'>,
+): boolean {
+  if (spec.lifecycle !== 'destroy' || strays.length > 0 || unreachableVms !== undefined) return false
   return spec.machines.every((machine) => lan.providers[machine.kind].isDestroyed(machine, machines[machine.name]))
 }
 

@@ -1,4 +1,4 @@
-import type { HostFacts, MachineFacts } from '../../src/core/model/facts.ts'
+import type { Facts, HostFacts, MachineFacts } from '../../src/core/model/facts.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { Inventory, ProviderFacts } from '../lan/provider.ts'
@@ -6,11 +6,11 @@ import type { Inventory, ProviderFacts } from '../lan/provider.ts'
 /** By kind of machine. */
 type Inventories = ReadonlyMap<string, Inventory>
 
-export async function readInventories(spec: ClusterSpec, lan: Lan): Promise<Inventories> {
+export async function readInventories(spec: ClusterSpec, lan: Lan, before: Facts | undefined): Promise<Inventories> {
   return new Map(
     await Promise.all(
       Object.entries(lan.providers).map(
-        async ([kind, provider]) => [kind, await provider.inventory(spec, lan)] as const,
+        async ([kind, provider]) => [kind, await provider.inventory(spec, lan, before)] as const,
       ),
     ),
   )
@@ -39,6 +39,7 @@ export function providerFacts(inventories: Inventories): ProviderFacts {
   const capacity = merge(all.map((facts) => facts.capacity))
   const offers = merge(all.map((facts) => facts.offers))
   const providerErrors = merge(all.map((facts) => facts.providerErrors))
+  const unreachableVms = all.flatMap((facts) => facts.unreachableVms ?? [])
   return {
     images: merge(all.map((facts) => facts.images)) ?? {},
     ...(devices === undefined ? {} : { devices }),
@@ -48,6 +49,7 @@ export function providerFacts(inventories: Inventories): ProviderFacts {
     ...(offers === undefined ? {} : { offers }),
     ...(providerErrors === undefined ? {} : { providerErrors }),
     strays: all.flatMap((facts) => facts.strays),
+    ...(unreachableVms.length === 0 ? {} : { unreachableVms }),
   }
 }
 

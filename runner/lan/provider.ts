@@ -11,8 +11,8 @@ export interface Provider<Lan> {
   readonly name: string
   /** Actions for the step kinds that only this provider plans. */
   readonly actions: Partial<Actions<Lan>>
-  /** Reads the current state of the provider's part of a cluster. */
-  inventory(spec: ClusterSpec, lan: Lan): Promise<Inventory>
+  /** Reads the current state of the provider's part of a cluster. `before` are the previous facts. */
+  inventory(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Inventory>
   /** True if nothing of the cluster remains on a machine. `facts` is `undefined` if its state is unknown. */
   isDestroyed(machine: Machine, facts: MachineFacts | undefined): boolean
   /** Checks connectivity and permissions. Empty if the spec does not use the provider. */
@@ -39,7 +39,15 @@ export interface Provider<Lan> {
 
 export type ProviderFacts = Pick<
   Facts,
-  'images' | 'devices' | 'withoutIommu' | 'templates' | 'capacity' | 'offers' | 'providerErrors' | 'strays'
+  | 'images'
+  | 'devices'
+  | 'withoutIommu'
+  | 'templates'
+  | 'capacity'
+  | 'offers'
+  | 'providerErrors'
+  | 'strays'
+  | 'unreachableVms'
 >
 
 export interface Inventory {

@@ -7,7 +7,7 @@ import { parseProperties, parseSize } from './property.ts'
 import type { StorageSpec } from './storage.ts'
 import type { Task } from './task.ts'
 import { disksOf, type Vm } from './vm.ts'
-import type { Download, NodeSpec, PciMapping, ProxmoxFault, World } from './world.ts'
+import type { Download, Jobs, NodeSpec, PciMapping, ProxmoxFault, World } from './world.ts'
 
 interface VmFacts {
   readonly vmid: number
@@ -44,6 +44,7 @@ export interface Control {
   /** Adds a storage, or changes the one with this name. */
   setStorage(storage: StorageSpec): void
   setAllowedTags(tags: readonly string[] | undefined): void
+  setJobs(jobs: Jobs): void
   addMapping(mapping: PciMapping): void
   setNode(node: string, facts: Partial<Omit<NodeSpec, 'node'>>): void
   images(node: string): readonly string[]
@@ -124,6 +125,7 @@ export function control(world: World): Control {
       world.storages.specs = [...world.storages.specs.filter(({ storage }) => storage !== spec.storage), spec]
     },
     setAllowedTags: (tags) => void (world.allowedTags = tags),
+    setJobs: (jobs) => void (world.jobs = jobs),
     addMapping: (mapping) => void world.mappings.push(mapping),
     setNode: (node, facts) => void world.nodes.set(node, { ...world.node(node), ...facts }),
     images: (node) =>

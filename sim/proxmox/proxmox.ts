@@ -17,6 +17,7 @@ import { clusterRoutes } from './cluster-routes.ts'
 import type { Release } from './cluster-routes.ts'
 import { control } from './control.ts'
 import type { Control } from './control.ts'
+import { jobRoutes } from './job-routes.ts'
 import { checkMembership } from './membership.ts'
 import { memoryMachines } from './memory-machines.ts'
 import { nodeRoutes } from './node-routes.ts'
@@ -140,7 +141,7 @@ export async function simProxmox(options: SimProxmoxOptions = {}): Promise<SimPr
     const [storage = '', file = ''] = image.split(':')
     for (const { node } of nodes) world.addImage(node, storage, file.slice(file.indexOf('/') + 1))
   }
-  const routes = [...clusterRoutes(RELEASES[release]), ...nodeRoutes, ...qemuRoutes, ...agentRoutes]
+  const routes = [...clusterRoutes(RELEASES[release]), ...jobRoutes, ...nodeRoutes, ...qemuRoutes, ...agentRoutes]
   const pki = await createPki([...nodes.map(({ node }) => node), 'localhost'], ['127.0.0.1', '::1'])
   let serverErrors = 0
 

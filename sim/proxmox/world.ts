@@ -52,6 +52,11 @@ interface PciDevice {
   readonly deviceName?: string
 }
 
+export interface Jobs {
+  readonly replication?: readonly { readonly guest: number; readonly target: string }[]
+  readonly backup?: readonly { readonly id: string; readonly vmids: readonly number[] }[]
+}
+
 export interface PciMapping {
   readonly id: string
   /** e.g. `node=pve1,path=0000:01:00,id=10de:1c03,iommugroup=1` */
@@ -124,6 +129,7 @@ export class World {
   readonly nodes: Map<string, NodeSpec>
   readonly storages: Storages
   readonly pools: Set<string>
+  jobs: Jobs = {}
   allowedTags: readonly string[] | undefined
   readonly vnets: ReadonlyMap<string, string>
   readonly mappings: PciMapping[]

@@ -21,8 +21,11 @@ export interface ProxmoxApi {
   /**
    * Lists up to 1,000 VMs. Running VMs have their current configuration, without pending changes. `unread` maps the IDs
    * of VMs on unreachable nodes to those nodes.
+   * @param offline - Nodes that are not tried, because each request would fail only after its retries.
    */
-  vms(): Promise<{ readonly read: readonly ProxmoxVm[]; readonly unread: ReadonlyMap<number, string> }>
+  vms(
+    offline?: readonly string[],
+  ): Promise<{ readonly read: readonly ProxmoxVm[]; readonly unread: ReadonlyMap<number, string> }>
   /** True if any VM has this ID, even one that the token cannot see. */
   isTaken(vmid: number): Promise<boolean>
   /** File names of content type `import` on a storage of a node. */

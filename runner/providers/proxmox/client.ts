@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { request, type Dispatcher } from 'undici'
 import { parseBody } from '../../../src/core/base/json.ts'
 import { messageOf, Problem } from '../../../src/core/base/problem.ts'
@@ -7,13 +6,11 @@ import { redact, redactStart } from '../../../src/secrets/redact.ts'
 import { type Clock, monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ProxmoxConnection } from '../../config.ts'
-import { httpsAgent, type Dial, type ServerTrust } from '../../clients/https-agent.ts'
+import type { Dial } from '../../clients/https-agent.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
-import { apiBaseUrl } from './url.ts'
+import { certificateRemedy, type Endpoint, openEndpoints } from './endpoints.ts'
 import { readSecretFile } from '../../clients/secret-file.ts'
 
-/** pveproxy gives up on a forwarded request after 30 s. */
-const RESPONSE_TIMEOUT_MS = 45_000
 /** Maximum response size. A list of 1,000 VMs is about 1 MB. */
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024
 /** Delays before each retry of a GET. This client never retries a write. */
@@ -30,6 +27,7 @@ const LOG_LINES = 500
 /** The log of a failed task is read up to this many requests, and its last lines are reported. */
 const MAX_LOG_PAGES = 20
 const FAILURE_LINES = 4
+const NOT_IMPLEMENTED = 501
 const MAX_VMS = 1_000
 /** VM configurations read in parallel. */
 const PARALLEL_READS = 4
@@ -43,7 +41,10 @@ export class ProxmoxApiError extends Problem {
         code: status === 0 ? 'proxmox.unreachable' : status === 401 ? 'proxmox.credentials' : 'proxmox.refused',
         what: `Proxmox "${connection}": ${what}`,
         ...(status === 0
-          ? { remedy: "Check that the Proxmox node in the connection's `url` is up and reachable." }
+          ? {
+              remedy:
+                "Check that the Proxmox node in the connection's `url` is up and reachable, or list other nodes in its `fallbacks`.",
+            }
           : status === 401
             ? { remedy: "Check the token in the connection's `tokenFile`: USER@REALM!TOKENID=UUID." }
             : status === 403
@@ -71,7 +72,7 @@ interface ApiResponse {
 }
 
 /**
- * A client for a Proxmox VE cluster, which it reaches through one node.
+ * A client for a Proxmox VE cluster, which it reaches through one node at a time.
  * @throws Problem `proxmox.token-file` if the token file is unreadable or other users can read it.
  */
 export function proxmoxClient(
@@ -81,19 +82,19 @@ export function proxmoxClient(
   clock: Clock,
 ): ProxmoxApi & { close(): Promise<void> } {
   const authorization = `PVEAPIToken=${readToken(name, connection.tokenFile)}`
-  const agent = httpsAgent(dial, trustOf(connection), RESPONSE_TIMEOUT_MS)
-  const base = apiBaseUrl(connection.url)
+  const endpoints = openEndpoints(name, connection, dial)
 
   async function send(
+    endpoint: Endpoint,
     method: Dispatcher.HttpMethod,
     path: string,
     body?: Readonly<Record<string, unknown>>,
     signal?: AbortSignal,
   ): Promise<ApiResponse> {
     try {
-      const response = await request(`${base}${path}`, {
+      const response = await request(`${endpoint.base}${path}`, {
         method,
-        dispatcher: agent,
+        dispatcher: endpoint.agent,
         headers: {
           authorization,
           accept: 'application/json',
@@ -116,8 +117,9 @@ export function proxmoxClient(
       }
     } catch (error) {
       if (error instanceof Problem && error.code === 'tls.untrusted')
-        throw new Problem({ ...error.toJSON(), remedy: certificateRemedy(name) }, { cause: error })
+        throw new Problem({ ...error.toJSON(), remedy: certificateRemedy(endpoint) }, { cause: error })
       if (error instanceof Problem || signal?.aborted === true) throw error
+      endpoints.leave(endpoint)
       const reason = messageOf(error)
       throw new ProxmoxApiError(name, 0, `${method} ${withoutQuery(path)}: ${redact(reason)}`, error)
     }
@@ -129,22 +131,33 @@ export function proxmoxClient(
     body?: Readonly<Record<string, unknown>>,
     signal?: AbortSignal,
   ): Promise<unknown> {
-    const response = await send(method, path, body, signal)
+    const endpoint = endpoints.current()
+    const response = await send(endpoint, method, path, body, signal)
     if (isForeign(response))
       throw new Problem({
         code: 'proxmox.not-api',
-        what: `Proxmox "${name}": ${base} is not a Proxmox VE API (${method} ${withoutQuery(path)} returned HTTP ${response.status})`,
-        remedy: `Set \`connections.${name}.url\` in runner.yaml to the address of a node, such as https://pve1.lan:8006.`,
+        what: `Proxmox "${name}": ${endpoint.base} is not a Proxmox VE API (${method} ${withoutQuery(path)} returned HTTP ${response.status})`,
+        remedy: `Set \`${endpoint.setting}.url\` in runner.yaml to the address of a node, such as https://pve1.lan:8006.`,
         retry: 'never',
       })
     if (response.status >= 300) throw apiError(name, method, path, response)
     return response.body['data']
   }
 
+  async function getFromAnyNode(path: string, signal?: AbortSignal): Promise<unknown> {
+    for (let untried = endpoints.count - 1; ; untried--) {
+      try {
+        return await call('GET', path, undefined, signal)
+      } catch (error) {
+        if (!(error instanceof ProxmoxApiError) || error.status !== 0 || untried === 0) throw error
+      }
+    }
+  }
+
   async function get(path: string, signal?: AbortSignal): Promise<unknown> {
     for (let attempt = 0; ; attempt++) {
       try {
-        return await call('GET', path, undefined, signal)
+        return await getFromAnyNode(path, signal)
       } catch (error) {
         const wait = GET_RETRY_DELAYS_MS[attempt]
         if (!(error instanceof ProxmoxApiError) || !isRetryable(error) || wait === undefined) throw error
@@ -256,12 +269,12 @@ export function proxmoxClient(
       const [status, config] = await Promise.all([readVm(row, 'status/current'), readVm(row, 'config')])
       return status && config && vmOf(row, status['status'] === 'running', config)
     },
-    async vms() {
+    async vms(offline = []) {
       const queue = (await listVms()).slice(0, MAX_VMS)
       const read: ProxmoxVm[] = []
       const unread = new Map<number, string>()
       const inspect = async (row: VmResource): Promise<void> => {
-        if (![...unread.values()].includes(row.node)) {
+        if (![...offline, ...unread.values()].includes(row.node)) {
           try {
             const running = row.running || (await readVm(row, 'status/current'))?.['status'] === 'running'
             // For a running VM, read the current configuration without pending changes.
@@ -309,7 +322,7 @@ export function proxmoxClient(
       if (typeof data === 'string' && data.startsWith('UPID:')) await awaitTask(data, options)
       return data
     },
-    close: () => agent.destroy(),
+    close: () => endpoints.close(),
   }
 }
 
@@ -345,13 +358,9 @@ function isForeign({ status, body }: ApiResponse): boolean {
   return (status < 400 || status === 404) && !('data' in body)
 }
 
-function certificateRemedy(connection: string): string {
-  return `Update \`connections.${connection}.tls\` in runner.yaml if the certificate was replaced. An ACME certificate needs \`{ check: system }\`, because pve-root-ca.pem does not sign it.`
-}
-
 /** A GET is safe to repeat, so it is retried unless the result cannot change. */
 function isRetryable(error: ProxmoxApiError): boolean {
-  return error.retry === 'now' && !/does not exist|no such task/.test(error.what)
+  return error.retry === 'now' && error.status !== NOT_IMPLEMENTED && !/does not exist|no such task/.test(error.what)
 }
 
 function readToken(name: string, file: string): string {
@@ -364,24 +373,6 @@ function readToken(name: string, file: string): string {
       invalid: 'Write it as USER@REALM!TOKENID=UUID, on one line.',
     },
   })
-}
-
-function trustOf({ tls }: ProxmoxConnection): ServerTrust {
-  if (tls.check === 'fingerprint') return { fingerprint: tls.sha256 }
-  if (tls.check === 'system') return {}
-  try {
-    return { ca: readFileSync(tls.file, 'utf8') }
-  } catch (error) {
-    throw new Problem(
-      {
-        code: 'proxmox.ca-file',
-        what: `reading ${tls.file}`,
-        remedy: 'Copy /etc/pve/pve-root-ca.pem from a Proxmox node to that path.',
-        retry: 'never',
-      },
-      { cause: error },
-    )
-  }
 }
 
 function apiError(name: string, method: string, path: string, { status, reason, body }: ApiResponse): ProxmoxApiError {

@@ -9,7 +9,7 @@ import { missingPrivileges, neededPrivileges } from './doctor/privileges.ts'
 import { capacityFindings } from './capacity.ts'
 import { proxmoxInventory } from './facts.ts'
 import { proxmoxApi } from './connect.ts'
-import { readNodes } from './nodes.ts'
+import { nodeFindings } from './doctor/nodes.ts'
 import { storageFindings } from './doctor/storage.ts'
 import type { Inventory } from '../../lan/provider.ts'
 import { tagFindings } from './doctor/tags.ts'
@@ -44,8 +44,9 @@ async function providerFindings(
     { about, state: 'fine', what: `Proxmox VE ${version} is reachable and has the expected certificate` },
   ]
   const nodes = [...new Set(machines.map((machine) => machine.node))]
-  const unusable = await nodeFindings(about, api, nodes)
-  if (unusable.length > 0) return [...findings, ...unusable]
+  const membership = await nodeFindings(about, api, nodes)
+  // Requests to a missing or offline node fail only after long retries.
+  if (membership.some(({ state }) => state === 'problem')) return [...findings, ...membership]
   for (const [path, needed] of neededPrivileges(provider, machines)) {
     const missing = await missingPrivileges(api, path, needed)
     if (missing.length > 0)
@@ -59,7 +60,7 @@ async function providerFindings(
   findings.push(...(await networkFindings(about, api, provider, machines)))
   if (findings.length === 1)
     findings.push({ about, state: 'fine', what: 'the token has every privilege that this cluster needs' })
-  findings.push(...(await tagFindings(about, api, machines)))
+  findings.push(...membership, ...(await tagFindings(about, api, machines)))
   for (const [node, here] of Map.groupBy(machines, (machine) => machine.node))
     findings.push(
       ...(await storageFindings(about, api, node, provider, here)),
@@ -74,28 +75,6 @@ async function providerFindings(
       remedy: 'To allow it, add it to `allow.nodes`.',
     })
   return findings
-}
-
-/** Checks that the nodes exist and are online. Requests to any other node fail only after long retries. */
-async function nodeFindings(about: string, api: ProxmoxApi, names: readonly string[]): Promise<readonly Finding[]> {
-  const nodes = await readNodes(api)
-  const known = nodes.map(({ node }) => node).toSorted()
-  return names.flatMap((name): readonly Finding[] => {
-    const status = nodes.find(({ node }) => node === name)?.status
-    if (status === undefined)
-      return [
-        {
-          about,
-          state: 'problem',
-          what: `Proxmox has no node "${name}"`,
-          remedy: `Set \`node\` in the spec to one of: ${known.join(', ')}.`,
-        },
-      ]
-    if (status !== 'offline') return []
-    return [
-      { about, state: 'problem', what: `node ${name} is offline`, remedy: `Start ${name}, or check its network.` },
-    ]
-  })
 }
 
 /** Reports the VM IDs that belong to other VMs, including those that the token cannot see. */

@@ -1,5 +1,12 @@
 import { isRecord } from '../../../src/core/base/records.ts'
-import type { DiskFacts, Facts, NodeCapacity, TemplateFacts, VmFacts } from '../../../src/core/model/facts.ts'
+import type {
+  DiskFacts,
+  Facts,
+  NodeCapacity,
+  TemplateFacts,
+  VmFacts,
+  VmIdentity,
+} from '../../../src/core/model/facts.ts'
 import { markedMachine } from '../../../src/core/model/owner-mark.ts'
 import { deviceKey } from '../../../src/core/providers/proxmox/devices.ts'
 import { imageKey } from '../../../src/core/providers/proxmox/plan.ts'
@@ -14,13 +21,16 @@ import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { templateFacts } from './template-facts.ts'
 import { readCapacity } from './capacity.ts'
 import { proxmoxApi } from './connect.ts'
-import { readNodes } from './nodes.ts'
+import { offlineNodes, readNodes } from './nodes.ts'
+import { readRemovalFacts } from './removal-facts.ts'
+import { type Unread, unreachableVms } from './unreachable-vms.ts'
 import { readOffer } from './offers.ts'
 import type { ProxmoxOffer } from '../../../src/core/model/proxmox-offer.ts'
 import { tagFacts } from './tag-vm.ts'
 
 /** Maximum number of stray VMs reported. More indicate a mistake that the user must investigate anyway. */
 const MAX_STRAYS = 200
+const MAX_UNREACHABLE = 1_000
 const MAX_IMAGES = 1_000
 const MAX_DEVICES = 1_000
 const MAX_MAPPING = 128
@@ -30,7 +40,7 @@ const MAX_ERROR_CHARACTERS = 500
  * Reads the VMs, stray VMs and images of every connection in the spec. A temporary failure is recorded in
  * `providerErrors`; a permanent one (wrong token, untrusted certificate) is thrown.
  */
-export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inventory> {
+export async function proxmoxInventory(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Inventory> {
   const machines = spec.machines.filter((machine) => machine.kind === 'vm')
   /** By machine. A value of `undefined` means that Proxmox was reached and has no such VM. */
   const vms = new Map<string, VmFacts | undefined>()
@@ -44,33 +54,43 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inv
   const offers: Record<string, ProxmoxOffer> = {}
   const providerErrors: Record<string, string> = {}
   const strays: Facts['strays'][number][] = []
+  const unreachable: VmIdentity[] = []
   const connections = [...new Set(Object.values(spec.providers).map(({ connection }) => connection))].sort()
   for (const connection of connections) {
     const here = machines.filter(({ provider }) => spec.providers[provider]?.connection === connection)
+    let listing: Unread | undefined
     const error = await temporaryFailure(async () => {
       const api = proxmoxApi(lan, connection)
-      const { read: present, unread } = await api.vms()
+      const nodes = await readNodes(api)
+      const { read: present, unread } = await api.vms(offlineNodes(nodes))
+      const removal = present.some((vm) => isMarked(spec, vm)) ? await readRemovalFacts(api) : () => ({})
+      // Every VM is recorded before the next request, so that a failure of that request cannot make one disappear.
+      listing = { vms: unread, nodes: nodes.map(({ node }) => node) }
+      strays.push(
+        ...present.flatMap((vm) => strayOf(spec, connection, here, vm).map((one) => ({ ...one, ...removal(vm) }))),
+      )
       for (const machine of here) {
-        if (unread.has(machine.vmid)) continue
         const vm = present.find(({ vmid }) => vmid === machine.vmid)
         // Its owner is unknown until it has been created.
-        if (vm !== undefined && isBeingCreated(vm)) continue
+        if (vm !== undefined && !isBeingCreated(vm))
+          vms.set(machine.name, { ...vmFacts(spec, connection, machine, vm), ...removal(vm) })
+      }
+      const offer = await readOffer(api, present, nodes, unread)
+      offers[connection] = offer
+      for (const machine of here) {
+        if (unread.has(machine.vmid) || present.some(({ vmid }) => vmid === machine.vmid)) continue
         // The VM may have left the pool that the token can see, as happens when it is restored from a backup. Or an
         // unrelated VM has its ID, which must not block destroying the cluster.
         const checksHidden = spec.lifecycle !== 'destroy' || lan.keys.hostKey(machine.name) !== undefined
-        if (vm === undefined && checksHidden && (await api.isTaken(machine.vmid))) {
+        if (checksHidden && (await api.isTaken(machine.vmid))) {
           if (await isCreatingVm(api, machine.node, machine.vmid, spec.providers[machine.provider]?.template)) continue
           hidden.add(machine.name)
         }
-        vms.set(machine.name, vm && vmFacts(spec, connection, machine, vm))
+        vms.set(machine.name, undefined)
       }
-      strays.push(...straysOf(spec, connection, here, present))
       const missing = here.filter(({ name }) => vms.has(name) && vms.get(name) === undefined)
-      await assertNodesExist(connection, missing, api)
-      const unreachableNodes = new Set(unread.values())
-      const reachableMachines = here.filter(({ node }) => !unreachableNodes.has(node))
-      const offer = await readOffer(api, present, unreachableNodes)
-      offers[connection] = offer
+      assertNodesExist(connection, missing, listing.nodes)
+      const reachableMachines = here.filter(({ node }) => Object.hasOwn(offer.nodes, node))
       Object.assign(images, await imagesOf(spec, connection, reachableMachines, offer, lan))
       const mapped = await devicesOf(spec, connection, reachableMachines, present, api)
       Object.assign(devices, mapped.devices)
@@ -79,6 +99,8 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inv
       Object.assign(capacity, await readCapacity(connection, api))
     })
     if (error !== undefined) providerErrors[connection] = error.what.slice(0, MAX_ERROR_CHARACTERS)
+    const hasHostKey = (name: string): boolean => lan.keys.hostKey(name) !== undefined
+    unreachable.push(...unreachableVms(connection, before, here, hasHostKey, listing))
   }
   return {
     facts: {
@@ -90,6 +112,7 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan): Promise<Inv
       offers,
       providerErrors,
       strays: strays.slice(0, MAX_STRAYS),
+      unreachableVms: unreachable.slice(0, MAX_UNREACHABLE),
     },
     machineFacts(name, host) {
       const vm = vms.get(name)
@@ -118,18 +141,12 @@ async function temporaryFailure(read: () => Promise<void>): Promise<Problem | un
 }
 
 /** Proxmox reports an unknown node as a failed host name lookup, and for a clone not before the apply. */
-async function assertNodesExist(
-  connection: string,
-  machines: readonly VirtualMachine[],
-  api: ProxmoxApi,
-): Promise<void> {
-  if (machines.length === 0) return
-  const known = (await readNodes(api)).map(({ node }) => node).toSorted()
+function assertNodesExist(connection: string, machines: readonly VirtualMachine[], known: readonly string[]): void {
   const unknown = machines.find(({ node }) => !known.includes(node))
   if (unknown === undefined) return
   throw new Problem({
     code: 'plan.provider-unreadable',
-    what: `Proxmox "${connection}" has no node "${unknown.node}", only ${known.join(', ')}`,
+    what: `Proxmox "${connection}" has no node "${unknown.node}", only ${known.toSorted().join(', ')}`,
     retry: 'later',
   })
 }
@@ -150,7 +167,6 @@ function vmFacts(spec: ClusterSpec, connection: string, machine: VirtualMachine,
     ...networkOf(vm),
     ...(machine.tags === undefined && tags.managed.length === 0 ? {} : { tags }),
     running: vm.running,
-    ...(vm.lock === undefined ? {} : { locked: vm.lock }),
   }
 }
 
@@ -161,22 +177,22 @@ function ownerOf(spec: ClusterSpec, machine: string, vm: ProxmoxVm): VmFacts['ow
   return marks.some((line) => markedMachine(spec, line) === machine) ? 'this-cluster' : 'other-cluster'
 }
 
-/** VMs that have this cluster's marker but match no machine in the spec. */
-function straysOf(
+/** The VM as a stray, if it has this cluster's marker but matches no machine in the spec. */
+function strayOf(
   spec: ClusterSpec,
   connection: string,
   machines: readonly VirtualMachine[],
-  present: readonly ProxmoxVm[],
-): readonly Facts['strays'][number][] {
-  const expected = new Map(machines.map(({ name, vmid }) => [vmid, name]))
-  return present.flatMap((vm) => {
-    const name = vm.description
-      .split('\n')
-      .map((line) => markedMachine(spec, line))
-      .find((marked) => marked !== undefined)
-    if (name === undefined || expected.get(vm.vmid) === name) return []
-    return [{ connection, node: vm.node, vmid: vm.vmid, name, disks: diskFacts(vm) }]
-  })
+  vm: ProxmoxVm,
+): Facts['strays'] {
+  const name = vm.description
+    .split('\n')
+    .map((line) => markedMachine(spec, line))
+    .find((marked) => marked !== undefined)
+  if (name === undefined || machines.some((machine) => machine.vmid === vm.vmid && machine.name === name)) return []
+  const address = /(?:^|,)ip=([\d.]{7,15})\//.exec(String(vm.config['ipconfig0']))?.[1]
+  return [
+    { connection, node: vm.node, vmid: vm.vmid, name, ...(address !== undefined && { address }), disks: diskFacts(vm) },
+  ]
 }
 
 async function imagesOf(
@@ -192,8 +208,8 @@ async function imagesOf(
     // A token that only clones templates may lack the privilege to list images.
     if (from === undefined || from.template !== undefined) continue
     const storage = from.imageStorage
-    // The plan reports that, and lists the storages that exist.
-    if (offer.nodes[node]?.storages?.all.includes(storage) === false) continue
+    // The plan reports that, and lists the storages that can be used.
+    if (offer.nodes[node]?.storages?.imports.includes(storage) === false) continue
     locations.set(imageKey(connection, node, storage), { node, storage })
   }
   const images: Record<string, readonly string[]> = {}

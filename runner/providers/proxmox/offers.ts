@@ -1,29 +1,45 @@
 import * as z from 'zod'
-import { Problem } from '../../../src/core/base/problem.ts'
 import type { NodeOffer, ProxmoxOffer } from '../../../src/core/model/proxmox-offer.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
-import { readNodes, readStorages } from './nodes.ts'
+import { ifReadable, offlineNodes, type ProxmoxNode, readStorages } from './nodes.ts'
+import { readQuorum } from './quorum.ts'
 
 /** A longer list is left out, because a truncated one would make names look missing. */
 const MAX_NAMES = 200
 const MAX_NODES = 100
 const NAME = /^[\w.-]{1,100}$/
-const Interfaces = z.array(z.object({ iface: z.string() }))
+const DEFAULT_MTU = 1500
+const Interfaces = z.array(
+  z.object({
+    iface: z.string(),
+    type: z.string().optional(),
+    mtu: z.coerce.number().int().optional().catch(undefined),
+  }),
+)
 
 /** Covers every online node, because a pull request may put a VM on any of them. */
 export async function readOffer(
   api: ProxmoxApi,
   vms: readonly ProxmoxVm[],
-  unreachableNodes: ReadonlySet<string>,
+  known: readonly ProxmoxNode[],
+  unread: ReadonlyMap<number, string>,
 ): Promise<ProxmoxOffer> {
-  const known = (await ifReadable(readNodes(api))) ?? []
-  const online = known.filter(({ node, status }) => status !== 'offline' && !unreachableNodes.has(node))
+  const unreachable = sorted([...offlineNodes(known), ...unread.values()]).slice(0, MAX_NODES)
+  const idsOn = (node: string): readonly number[] =>
+    [...unread.keys()].filter((vmid) => unread.get(vmid) === node).toSorted((a, b) => a - b)
+  const online = known.filter(({ node }) => !unreachable.includes(node))
   const names = sorted(online.map(({ node }) => node)).slice(0, MAX_NODES)
   const nodes = await Promise.all(names.map(async (node) => [node, await readNodeOffer(api, node, vms)] as const))
   const templates = vms.filter(({ template }) => template).map(({ vmid }) => vmid)
   // A VM on an unreachable node may be a template.
-  const hasAllTemplates = unreachableNodes.size === 0 && templates.length <= MAX_NAMES
-  return { ...(hasAllTemplates ? { templates } : {}), nodes: Object.fromEntries(nodes) }
+  const hasAllTemplates = unread.size === 0 && templates.length <= MAX_NAMES
+  const quorum = await readQuorum(api, known)
+  return {
+    ...(hasAllTemplates ? { templates } : {}),
+    nodes: Object.fromEntries(nodes),
+    ...(unreachable.length > 0 && { offline: Object.fromEntries(unreachable.map((node) => [node, idsOn(node)])) }),
+    ...(quorum !== undefined && { quorum }),
+  }
 }
 
 /** The storages and bridges that the token can use on a node. A list that cannot be read is left out. */
@@ -32,30 +48,30 @@ async function readNodeOffer(api: ProxmoxApi, node: string, vms: readonly Proxmo
     ifReadable(readStorages(api, node)),
     ifReadable(api.get(`/nodes/${node}/network?type=any_bridge`)),
   ])
-  const listed = Interfaces.safeParse(interfaces).data?.map(({ iface }) => iface) ?? []
+  const rows = Interfaces.safeParse(interfaces).data ?? []
+  const listed = rows.map(({ iface }) => iface)
   // Proxmox does not list bridges that are defined outside /etc/network/interfaces, but a running VM proves one.
-  const inUse = vms.filter((vm) => vm.node === node && vm.running).flatMap(bridgesOf)
-  const bridges = isComplete(listed) ? sorted([...listed, ...inUse]) : []
+  const inUse = vms.filter((vm) => vm.node === node && vm.running).flatMap(devicesOf)
+  const bridges = isComplete(listed) ? sorted([...listed, ...inUse.map(({ bridge }) => bridge)]) : []
+  // A bridge without an MTU of its own inherits that of its ports, which a running VM proves too.
+  const mtus = rows
+    .filter(({ iface, type }) => type === 'bridge' && bridges.includes(iface))
+    .map(({ iface, mtu }) => {
+      const proven = inUse.filter(({ bridge }) => bridge === iface).map((device) => device.mtu)
+      return [iface, mtu ?? Math.max(DEFAULT_MTU, ...proven)] as const
+    })
+  const inactiveStorages = sorted((storages ?? []).filter(({ active }) => !active).map(({ storage }) => storage))
   const allowing = (content?: string): readonly string[] =>
     sorted(
       (storages ?? [])
-        .filter((one) => content === undefined || one.content.includes(content))
+        .filter((one) => content === undefined || (one.active && one.content.includes(content)))
         .map((one) => one.storage),
     )
   const all = allowing()
   return {
     ...(isComplete(all) ? { storages: { all, disks: allowing('images'), imports: allowing('import') } } : {}),
-    ...(isComplete(bridges) ? { bridges } : {}),
-  }
-}
-
-/** The plan can do without these lists: the step that needs the name then reports it. */
-async function ifReadable<T>(request: Promise<T>): Promise<T | undefined> {
-  try {
-    return await request
-  } catch (error) {
-    if (error instanceof Problem) return undefined
-    throw error
+    ...(isComplete(inactiveStorages) ? { inactiveStorages } : {}),
+    ...(isComplete(bridges) ? { bridges, mtus: Object.fromEntries(mtus) } : {}),
   }
 }
 
@@ -64,10 +80,12 @@ function isComplete(names: readonly string[]): boolean {
   return names.length > 0 && names.length <= MAX_NAMES
 }
 
-function bridgesOf({ config }: ProxmoxVm): readonly string[] {
-  return Object.entries(config).flatMap(([key, value]) =>
-    /^net\d+$/.test(key) ? (/(?:^|,)bridge=([^,]+)/.exec(String(value))?.[1] ?? []) : [],
-  )
+function devicesOf({ config }: ProxmoxVm): readonly { readonly bridge: string; readonly mtu: number }[] {
+  return Object.entries(config).flatMap(([key, value]) => {
+    const bridge = /(?:^|,)bridge=([^,]+)/.exec(String(value))?.[1]
+    const mtu = Number(/(?:^|,)mtu=(\d{1,5})/.exec(String(value))?.[1] ?? DEFAULT_MTU)
+    return /^net\d+$/.test(key) && bridge !== undefined ? [{ bridge, mtu }] : []
+  })
 }
 
 function sorted(names: readonly string[]): readonly string[] {

@@ -48,11 +48,14 @@ export async function* diagnoseCluster(lan: ClusterLan): AsyncGenerator<Finding>
   await lan.distribution.facts.refreshCredentials(lan)
   const [cluster, hosts] = await Promise.all([
     kubeFacts(lan).catch((error: unknown) => failedCheck('API', error)),
-    mapHosts(spec.machines, async (machine) => ({ machine, host: await hostFacts(spec, machine, lan) })),
+    mapHosts(spec.machines, async (machine) => {
+      const host = await hostFacts(spec, machine, lan)
+      return { machine, host, stoppedOn: host?.reachable === true ? undefined : await stoppedOn(machine, lan) }
+    }),
   ])
   const { kubernetes, gitops } = 'about' in cluster ? {} : cluster
   if ('about' in cluster) yield named(cluster)
-  const faults = hosts.flatMap(({ machine, host }) => nodeFault(spec.name, machine, host, kubernetes) ?? [])
+  const faults = hosts.flatMap((one) => nodeFault(spec.name, one, kubernetes) ?? [])
   yield* faults.map(named)
   if (kubernetes !== undefined && faults.length === 0)
     yield named({ about: 'nodes', state: 'fine', what: 'every node is Ready and reachable over SSH' })
@@ -89,10 +92,21 @@ async function refusedVms(lan: Lan): Promise<readonly Finding[]> {
   ]
 }
 
+/** The hypervisor of a machine that is known to be powered off. The provider's checks report why that cannot be read. */
+async function stoppedOn(machine: Machine, lan: Lan): Promise<string | undefined> {
+  const power = await lan.providers[machine.kind].power(machine, lan).catch((error: unknown) => {
+    if (!(error instanceof Problem)) throw error
+  })
+  return power?.isRunning === false ? power.node : undefined
+}
+
 function nodeFault(
   cluster: string,
-  machine: Machine,
-  host: HostFacts | undefined,
+  {
+    machine,
+    host,
+    stoppedOn: hypervisor,
+  }: { machine: Machine; host: HostFacts | undefined; stoppedOn: string | undefined },
   kubernetes: KubernetesFacts | undefined,
 ): Finding | undefined {
   const { name } = machine
@@ -101,6 +115,13 @@ function nodeFault(
   const node = getOwn(kubernetes?.nodes ?? {}, name)
   if (kubernetes !== undefined && node === undefined)
     return { about, state: 'warning', what: `${name} has not joined`, remedy: `See \`slipway plan ${cluster}\`.` }
+  if (hypervisor !== undefined)
+    return {
+      about,
+      state,
+      what: `the VM of ${name} is stopped on ${hypervisor}`,
+      remedy: `Start it in Proxmox, or run \`slipway apply ${cluster}\`.`,
+    }
   if (host?.loginRefused === true)
     return {
       about,

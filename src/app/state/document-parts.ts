@@ -67,6 +67,7 @@ export const StoredPlan = z.object({
   detached: z.literal(true).exactOptional(),
   apiUnreachable: z.object({ lastSeenAt: z.string().exactOptional() }).exactOptional(),
   repairsOnly: z.literal(true).exactOptional(),
+  outages: z.array(z.string()).exactOptional(),
   steps: z.array(
     z.object({
       id: z.string(),

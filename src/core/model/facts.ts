@@ -42,13 +42,9 @@ export interface Facts {
   /** Why a provider could not be read, by connection. */
   readonly providerErrors?: Readonly<Record<string, string>>
   /** VMs that have this cluster's owner mark but are not in the spec. */
-  readonly strays: readonly {
-    readonly connection: string
-    readonly node: string
-    readonly vmid: number
-    readonly name: string
-    readonly disks: readonly DiskFacts[]
-  }[]
+  readonly strays: readonly (VmIdentity & VmRemovalFacts & { readonly disks: readonly DiskFacts[] })[]
+  /** This cluster's VMs that could not be inspected, whether or not the spec still has them. Absent if there are none. */
+  readonly unreachableVms?: readonly VmIdentity[]
   readonly kubernetes?: KubernetesFacts
   /**
    * The cluster exists or existed, but its API is unreachable or the runner has no credentials. `kubernetes` is absent.
@@ -184,7 +180,29 @@ export interface MachineFacts {
   readonly hidden?: true
 }
 
-export interface VmFacts {
+/** A VM with this cluster's owner marker. */
+export interface VmIdentity {
+  readonly connection: string
+  readonly node: string
+  readonly vmid: number
+  /** The machine's name. */
+  readonly name: string
+  readonly address?: string
+}
+
+/** What prevents the deletion of a VM, or is affected by it. */
+export interface VmRemovalFacts {
+  readonly locked?: string
+  readonly protected?: true
+  /** The snapshot that its current state is based on. It may have others. */
+  readonly snapshot?: string
+  /** The nodes that hold ZFS replicas of its disks. */
+  readonly replicatedTo?: readonly string[]
+  /** The backup jobs that list its ID, as far as the token can read them. */
+  readonly backupJobs?: readonly string[]
+}
+
+export interface VmFacts extends VmRemovalFacts {
   /** The connection on which the VM was found. Needed to plan the machine's removal from the spec. */
   readonly connection?: string
   readonly node: string
@@ -205,7 +223,6 @@ export interface VmFacts {
   /** Its tags in lowercase, and those that Slipway added from the spec. Absent unless the spec has or had tags. */
   readonly tags?: { readonly present: readonly string[]; readonly managed: readonly string[] }
   readonly running: boolean
-  readonly locked?: string
 }
 
 export interface HostFacts {

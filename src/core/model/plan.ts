@@ -53,6 +53,8 @@ export interface Plan {
   readonly apiUnreachable?: { readonly lastSeenAt?: Instant }
   /** With `apiUnreachable`: the steps only try to bring the API back. The rest is planned once it responds. */
   readonly repairsOnly?: true
+  /** Why machines could not be inspected, such as `pve3 is offline`. Absent if all could. */
+  readonly outages?: readonly string[]
   /** SHA-256 over the spec, the steps and what is destroyed. It covers no human-readable text. */
   readonly digest: string
 }

@@ -2,11 +2,22 @@
 export interface ProxmoxOffer {
   readonly templates?: readonly number[]
   readonly nodes: Readonly<Record<string, NodeOffer>>
+  /** The nodes that Proxmox cannot reach, with the IDs of their VMs. Absent if there are none. */
+  readonly offline?: Readonly<Record<string, readonly number[]>>
+  /**
+   * Absent if the cluster has quorum. `lost` is Proxmox's own report. The others are counted from the nodes: fewer than half
+   * are online, or exactly half, which is enough with a QDevice.
+   */
+  readonly quorum?: 'lost' | 'minority' | 'tied'
 }
 
 export interface NodeOffer {
-  /** All storages, and those that allow VM disks or imported images. */
+  /** All storages, and the active ones that allow VM disks or imported images. */
   readonly storages?: { readonly [Use in 'all' | 'disks' | 'imports']: readonly string[] }
+  /** The storages that are disabled, limited to other nodes or not mounted. Absent if there are none. */
+  readonly inactiveStorages?: readonly string[]
+  /** The largest MTU that a VM can have, by Linux bridge. */
+  readonly mtus?: Readonly<Record<string, number>>
   /** Bridges and SDN VNets. */
   readonly bridges?: readonly string[]
 }

@@ -38,10 +38,13 @@ export function outageProblem(cluster: string, { error, lastSeen }: ApiOutage): 
 }
 
 /** What a plan records of the outage, for its readers and for the policy. */
-export function outageFields(context: PlanContext): Pick<Plan, 'apiUnreachable' | 'repairsOnly'> {
-  if (!isApiUnreachable(context)) return {}
+export function outageFields(context: PlanContext): Pick<Plan, 'apiUnreachable' | 'repairsOnly' | 'outages'> {
+  const outages = infrastructures.flatMap((infrastructure) => infrastructure.outages(context.facts))
+  const providers = outages.length === 0 ? {} : { outages }
+  if (!isApiUnreachable(context)) return providers
   const lastSeen = apiOutage(context.facts)?.lastSeen
   return {
+    ...providers,
     apiUnreachable: lastSeen === undefined ? {} : { lastSeenAt: lastSeen.at },
     ...(isRepairOnly(context) && { repairsOnly: true }),
   }

@@ -55,8 +55,24 @@ const HostProblem = z.strictObject({
 const ProxmoxNames = z.array(z.string().max(100)).max(200)
 const NodeOffer = z.strictObject({
   storages: z.strictObject({ all: ProxmoxNames, disks: ProxmoxNames, imports: ProxmoxNames }).optional(),
+  inactiveStorages: ProxmoxNames.optional(),
+  mtus: z.record(z.string().max(100), z.int()).optional(),
   bridges: ProxmoxNames.optional(),
 })
+const VmIdentity = z.strictObject({
+  connection: z.string().max(63),
+  node: z.string().max(63),
+  vmid: z.int(),
+  name: z.string().max(255),
+  address: z.string().max(63).optional(),
+})
+const vmRemovalFields = {
+  locked: z.string().max(63).optional(),
+  protected: z.literal(true).optional(),
+  snapshot: z.string().max(100).optional(),
+  replicatedTo: ProxmoxNames.optional(),
+  backupJobs: ProxmoxNames.optional(),
+}
 const Commit = z.string().regex(/^[0-9a-f]{40}$/)
 const InstantText = z.iso.datetime({ precision: 3 })
 /** Both become parts of paths on the runner. */
@@ -331,7 +347,7 @@ const CurrentFacts = z.strictObject({
             .strictObject({ present: z.array(ShortText).max(500), managed: z.array(ShortText).max(500) })
             .optional(),
           running: z.boolean(),
-          locked: z.string().max(63).optional(),
+          ...vmRemovalFields,
         })
         .optional(),
       host: z
@@ -433,21 +449,14 @@ const CurrentFacts = z.strictObject({
       z.strictObject({
         templates: z.array(z.int()).max(200).optional(),
         nodes: z.record(z.string().max(100), NodeOffer),
+        offline: z.record(z.string().max(100), z.array(z.int()).max(1000)).optional(),
+        quorum: z.enum(['lost', 'minority', 'tied']).optional(),
       }),
     )
     .optional(),
   providerErrors: z.record(z.string().max(63), z.string().max(500)).optional(),
-  strays: z
-    .array(
-      z.strictObject({
-        connection: z.string().max(63),
-        node: z.string().max(63),
-        vmid: z.int(),
-        name: z.string().max(255),
-        disks: z.array(DiskFacts).max(50),
-      }),
-    )
-    .max(200),
+  strays: z.array(VmIdentity.extend({ ...vmRemovalFields, disks: z.array(DiskFacts).max(50) })).max(200),
+  unreachableVms: z.array(VmIdentity).max(1000).optional(),
   kubernetes: z
     .strictObject({
       version: z.string().max(60),

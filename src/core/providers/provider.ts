@@ -55,6 +55,8 @@ export interface Infrastructure {
   preflightDestroy(context: PlanContext): readonly ProblemFields[]
   /** Creates and starts instances, and plans every change that needs no drain. */
   plan(context: PlanContext, draft: PlanDraft): void
+  /** One phrase for each outage that hides instances of the cluster, such as `pve3 is offline`. */
+  outages(facts: Facts): readonly string[]
   /** Notes for the plan: one sentence each, without a final period. */
   notes(context: PlanContext): readonly string[]
   /** The provider's resources that a step uses and `runner.yaml` does not allow. */

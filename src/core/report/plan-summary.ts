@@ -22,13 +22,18 @@ export interface BeyondPlan {
   readonly maintenance?: string | undefined
 }
 
+type HeadlinePlan = Omit<PlanView, 'destroys'> & { readonly destroys: readonly Omit<Destruction, 'fingerprint'>[] }
+
 /** The one-line summary of a plan, e.g. `2 machines join, 1 reboots, nothing is destroyed`. */
-export function headline(
-  plan: Omit<PlanView, 'destroys'> & { readonly destroys: readonly Omit<Destruction, 'fingerprint'>[] },
-  beyond: BeyondPlan = {},
-): string {
+export function headline(plan: HeadlinePlan, beyond: BeyondPlan = {}): string {
   if (plan.detached === true) return 'detached'
-  if (plan.apiUnreachable !== undefined) return outageHeadline(plan.apiUnreachable)
+  const { outages = [] } = plan
+  if (plan.apiUnreachable !== undefined) return [...outages, outageHeadline(plan.apiUnreachable)].join(' and ')
+  const changes = describeChanges(plan, beyond)
+  return outages.length === 0 ? changes : `${outages.join(' and ')}, so this plan is incomplete: ${changes}`
+}
+
+function describeChanges(plan: HeadlinePlan, beyond: BeyondPlan): string {
   if (plan.steps.length === 0 && beyond.maintenance !== undefined) return beyond.maintenance
   if (plan.steps.length === 0) return beyond.changes === true ? 'no machine changes' : 'nothing to change'
   const record = beyond.changes === true ? undefined : importHeadline(plan.steps)

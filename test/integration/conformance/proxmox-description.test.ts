@@ -159,6 +159,8 @@ describe('against the published API description', () => {
       '/cluster/options',
       '/cluster/resources',
       '/cluster/tasks',
+      '/cluster/replication',
+      '/cluster/backup',
       '/cluster/nextid',
       '/cluster/nextid?vmid=555',
       '/cluster/mapping/pci',

@@ -5,6 +5,7 @@ import { formatSubnet, parseAddress, subnetOf } from '../../base/ipv4.ts'
 import type { Provider } from '../provider.ts'
 import { ownedVms, removedVms, toInstance } from './instances.ts'
 import { proxmoxNotes } from './notes.ts'
+import { offlineVm, outages } from './outage.ts'
 import { describeSize, needsRestart, planProxmox, planResize } from './plan.ts'
 import { checkMachine, preflightDestroy, proxmoxPreflight } from './preflight.ts'
 import { proxmoxSpec } from './spec.ts'
@@ -32,6 +33,7 @@ export const proxmox: Provider<VirtualMachine> = {
   // A VM that was looked up and not found is missing. Without a lookup, a Node or a prepared host proves that it exists.
   presence(facts, { name }) {
     const observed = getOwn(facts.machines, name)
+    if (observed?.vm === undefined && offlineVm(facts, name) !== undefined) return 'unobserved'
     if (observed === undefined)
       return getOwn(facts.kubernetes?.nodes ?? {}, name) === undefined ? 'missing' : 'unobserved'
     const { vm, hidden, host } = observed
@@ -70,6 +72,7 @@ export const proxmox: Provider<VirtualMachine> = {
     preflight: proxmoxPreflight,
     preflightDestroy,
     plan: planProxmox,
+    outages,
     notes: proxmoxNotes,
     denials: proxmoxDenials,
   },

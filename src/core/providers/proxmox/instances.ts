@@ -1,4 +1,5 @@
 import { digest } from '../../base/canonical.ts'
+import { listNames } from '../../base/name-list.ts'
 import { byCodeUnit } from '../../base/order.ts'
 import type { DiskFacts, Facts } from '../../model/facts.ts'
 import { ownerMark } from '../../model/owner-mark.ts'
@@ -14,9 +15,8 @@ export function ownedVms(context: PlanContext): readonly OwnedVm[] {
   const { spec, facts } = context
   const desired = vmViews(context).flatMap(({ machine, vm, provider }): readonly OwnedVm[] => {
     if (vm?.owner !== 'this-cluster') return []
-    const { connection = provider.connection, node, vmid, disks } = vm
     // The marker names the machine. The user may have renamed the VM in Proxmox.
-    return [{ connection, node, vmid, name: machine.name, disks }]
+    return [{ ...vm, connection: vm.connection ?? provider.connection, name: machine.name }]
   })
   const all = [...desired, ...facts.strays, ...removedVms(spec, facts)]
   return [...new Map(all.map((vm) => [`${vm.connection}/${vm.vmid}`, vm])).values()]
@@ -28,16 +28,19 @@ export function removedVms(spec: BuiltSpec, facts: Facts): readonly OwnedVm[] {
   // The facts may have been gathered for an earlier spec, which still had the machine.
   const former = Object.entries(facts.machines).flatMap(([name, { vm }]) => {
     if (desired.has(name) || vm?.owner !== 'this-cluster' || vm.connection === undefined) return []
-    const { connection, node, vmid, disks } = vm
+    const { connection, vmid } = vm
     const listed = facts.strays.some((stray) => stray.connection === connection && stray.vmid === vmid)
-    return listed ? [] : [{ connection, node, vmid, name, disks }]
+    return listed ? [] : [{ ...vm, connection, name }]
   })
   return [...facts.strays.filter(({ name }) => !desired.has(name)), ...former].sort(
     (a, b) => byCodeUnit(a.name, b.name) || a.vmid - b.vmid,
   )
 }
 
-export function toInstance(spec: BuiltSpec, { connection, node, vmid, name, disks }: OwnedVm): Instance {
+export function toInstance(spec: BuiltSpec, owned: OwnedVm): Instance {
+  const { connection, node, vmid, name, disks, snapshot } = owned
+  const snapshots = snapshot === undefined ? '' : `, and all its snapshots, such as "${snapshot}"`
+  const copies = describeCopies(owned)
   const vm = `VM ${vmid} on ${node}`
   const list = describeDisks(disks)
   return {
@@ -47,10 +50,23 @@ export function toInstance(spec: BuiltSpec, { connection, node, vmid, name, disk
     loss: {
       kind: 'machine',
       name,
-      fingerprint: digest({ vmid, node, disks }),
-      detail: disks.length === 0 ? vm : `${vm} with its ${disks.length === 1 ? 'disk' : 'disks'} ${list}`,
+      fingerprint: digest({ vmid, node, disks, ...(snapshot !== undefined && { hasSnapshots: true }) }),
+      detail: `${vm}${disks.length === 0 ? '' : ` with its ${disks.length === 1 ? 'disk' : 'disks'} ${list}`}${snapshots}`,
+      ...(copies !== '' && { copies }),
     },
   }
+}
+
+/** Deleting a VM with `purge` removes its replication jobs without their replicas, and its ID from backup jobs. */
+function describeCopies({ replicatedTo, backupJobs }: OwnedVm): string {
+  return [
+    ...(replicatedTo === undefined
+      ? []
+      : [`its ZFS replicas stay on ${listNames(replicatedTo)} until you delete them`]),
+    ...(backupJobs === undefined
+      ? []
+      : [`it is removed from the backup ${backupJobs.length === 1 ? 'job' : 'jobs'} ${listNames(backupJobs)}`]),
+  ].join('; ')
 }
 
 function describeDisks(disks: readonly DiskFacts[]): string {

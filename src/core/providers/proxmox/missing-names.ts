@@ -1,42 +1,76 @@
+import { listNames } from '../../base/name-list.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { getOwn } from '../../base/records.ts'
 import type { Facts } from '../../model/facts.ts'
 import type { NodeOffer, ProxmoxOffer } from '../../model/proxmox-offer.ts'
-import type { VmView } from './vm-view.ts'
+import { isPartiallyCreated, type VmView } from './vm-view.ts'
 
 const MAX_LISTED = 20
+const USES = { disks: 'VM disks', imports: 'imported images' } as const
 
-/** Rejects the storages, templates and bridges that new VMs and disks need and that Proxmox is known not to have. */
+/** Rejects the storages, templates and bridges that new VMs and disks need and that Proxmox is known not to offer. */
 export function checkNames({ offers = {} }: Facts, views: readonly VmView[]): readonly ProblemFields[] {
   const problems = views.flatMap((view) => {
     const offer = getOwn(offers, view.provider.connection)
     if (offer === undefined) return []
     const node = view.vm?.node ?? view.machine.node
-    const { storages, bridges } = getOwn(offer.nodes, node) ?? {}
+    const here = getOwn(offer.nodes, node) ?? {}
     return [
-      ...checkStorages(view, node, storages),
-      ...(view.presence === 'missing' ? [...checkTemplate(view, offer), ...checkBridge(view, bridges)] : []),
+      ...checkStorages(view, node, here),
+      ...(view.presence === 'missing' ? [...checkTemplate(view, offer), ...checkBridge(view, here.bridges)] : []),
+      ...(view.presence === 'missing' || isPartiallyCreated(view) ? checkMtu(view, node, here) : []),
     ]
   })
   // The VMs of one provider have the same mistake.
   return [...new Map(problems.map((problem) => [`${problem.where} ${problem.what}`, problem])).values()]
 }
 
-function checkStorages(view: VmView, node: string, storages: NodeOffer['storages']): readonly ProblemFields[] {
+/** Names the nodes on which {@link checkNames} could not check a new VM. */
+export function uncheckedNameNotes({ offers = {} }: Facts, views: readonly VmView[]): readonly string[] {
+  const nodes = views.flatMap(({ machine: { node }, provider, presence }) => {
+    const offer = getOwn(getOwn(offers, provider.connection)?.nodes ?? {}, node)
+    const isUnchecked = offer !== undefined && (offer.storages === undefined || offer.bridges === undefined)
+    return presence === 'missing' && isUnchecked ? [node] : []
+  })
+  if (nodes.length === 0) return []
+  return [
+    `The storages or bridges of ${listNames([...new Set(nodes)])} could not be read, so those of the new VMs are unchecked`,
+  ]
+}
+
+function checkStorages(
+  view: VmView,
+  node: string,
+  { storages, inactiveStorages = [] }: NodeOffer,
+): readonly ProblemFields[] {
   if (storages === undefined) return []
   const { machine, provider, vm, presence } = view
-  const check = (storage: string, where: string, field: string, use: 'disks' | 'imports'): readonly ProblemFields[] =>
-    storages.all.includes(storage)
-      ? []
-      : [
-          {
-            code: 'plan.no-storage',
-            what: `${node} has no storage "${storage}", or the token cannot see it`,
-            where,
-            remedy: `Correct \`${field}\`, or grant the token access to /storage/${storage}. ${choices(`Storages for ${use === 'disks' ? 'VM disks' : 'imported images'}`, storages[use])}`,
-            retry: 'later',
-          },
-        ]
+  const check = (storage: string, where: string, field: string, use: keyof typeof USES): readonly ProblemFields[] => {
+    if (storages[use].includes(storage)) return []
+    const reject = (code: string, what: string, fix: string): readonly ProblemFields[] => [
+      {
+        code,
+        what,
+        where,
+        remedy: `Correct \`${field}\`, or ${fix}. ${choices(`Storages for ${USES[use]}`, storages[use])}`,
+        retry: 'later',
+      },
+    ]
+    if (!storages.all.includes(storage))
+      return reject(
+        'plan.no-storage',
+        `${node} has no storage "${storage}", or the token cannot see it`,
+        `grant the token access to /storage/${storage}`,
+      )
+    const reason = inactiveStorages.includes(storage)
+      ? 'is disabled, limited to other nodes or not mounted'
+      : `does not allow ${USES[use]}`
+    return reject(
+      'plan.storage-unusable',
+      `storage "${storage}" on ${node} ${reason}`,
+      'change the storage under Datacenter → Storage',
+    )
+  }
   const isNew = presence === 'missing'
   const newDisks = machine.extraDisks.filter(
     ({ purpose, storage }) =>
@@ -74,6 +108,23 @@ function checkBridge(view: VmView, bridges: NodeOffer['bridges']): readonly Prob
       what: `${view.machine.node} has no bridge "${bridge}", or the token cannot see it`,
       where: setting(view, 'bridge'),
       remedy: `Correct \`bridge\`, or grant the token SDN.Use on it. Proxmox lists only SDN VNets and the bridges in /etc/network/interfaces. ${choices('Bridges', bridges)}`,
+      retry: 'later',
+    },
+  ]
+}
+
+/** Proxmox creates such a VM, and then refuses to start it. */
+function checkMtu(view: VmView, node: string, { mtus = {} }: NodeOffer): readonly ProblemFields[] {
+  const { machine, provider } = view
+  const mtu = machine.mtu ?? provider.mtu
+  const limit = getOwn(mtus, provider.bridge)
+  if (mtu === undefined || limit === undefined || mtu <= limit) return []
+  return [
+    {
+      code: 'plan.mtu-above-bridge',
+      what: `MTU ${mtu} is larger than the MTU ${limit} of bridge "${provider.bridge}" on ${node}`,
+      where: machine.mtu === undefined ? setting(view, 'mtu') : machine.name,
+      remedy: `Set \`mtu\` to ${limit} or less, or set the MTU on the bridge itself under ${node} → System → Network.`,
       retry: 'later',
     },
   ]

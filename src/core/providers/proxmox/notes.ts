@@ -5,6 +5,8 @@ import { getOwn } from '../../base/records.ts'
 import { shortages } from './capacity.ts'
 import { iommuNotes, passthroughNotes } from './devices.ts'
 import { extraDiskNotes } from './disks.ts'
+import { uncheckedNameNotes } from './missing-names.ts'
+import { outageNotes } from './outage.ts'
 import { performanceNotes } from './performance.ts'
 import { isInPlace, isPartiallyCreated, vmViews, type VmView } from './vm-view.ts'
 
@@ -13,6 +15,8 @@ export function proxmoxNotes(context: PlanContext): readonly string[] {
   const views = vmViews(context)
   const inPlace = views.filter(isInPlace)
   return [
+    ...outageNotes(context),
+    ...uncheckedNameNotes(context.facts, views),
     ...inPlace.flatMap(({ machine, vm }) =>
       vm.node === machine.node
         ? []

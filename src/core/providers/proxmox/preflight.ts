@@ -2,12 +2,16 @@ import { getOwn } from '../../base/records.ts'
 import type { Facts, VmFacts } from '../../model/facts.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import type { MachineView, PlanContext } from '../../planning/context.ts'
+import { PlanDraft } from '../../planning/draft.ts'
 import { listNames } from '../../base/name-list.ts'
 import { checkCores } from './capacity.ts'
 import { checkPassthrough } from './devices.ts'
 import { ownedVms, removedVms, type OwnedVm } from './instances.ts'
 import { leftoverRemoval } from './leftover.ts'
 import { checkNames } from './missing-names.ts'
+import { checkUnreachable, checkOutages, checkProxmoxQuorum } from './outage.ts'
+import { needsRestart, planProxmox } from './plan.ts'
+import { checkDestroyable, checkUnlocked } from './vm-blockers.ts'
 import { isInPlace, vmView, vmViews, type VmView } from './vm-view.ts'
 
 /** Key of a template in `facts.templates`. */
@@ -21,14 +25,29 @@ export function proxmoxPreflight(context: PlanContext): readonly ProblemFields[]
   const missing = observed.filter(({ presence }) => presence === 'missing')
   // Removals are deferred while the API is unreachable.
   const destroyed = leaving.length === 0 ? [] : removedVms(spec, facts)
+  const restarted = observed.filter(needsRestart)
+  const changed = [...destroyed, ...restarted.map(({ provider }) => provider), ...plannedChanges(context)]
   return [
+    ...checkOutages(context),
+    ...checkProxmoxQuorum(facts, changed),
     ...checkCopies(destroyed),
+    ...destroyed.flatMap(checkDestroyable),
+    ...restarted.flatMap(({ machine, vm }) =>
+      vm === undefined ? [] : checkUnlocked({ ...vm, name: machine.name }, 'resize'),
+    ),
     ...checkConnections(facts, missing),
     ...checkNames(facts, observed),
     ...missing.flatMap((view) => checkCrossNodeClone(facts, view)),
     ...checkCores(observed, facts.capacity),
     ...checkPassthrough(context),
   ]
+}
+
+/** The steps on Proxmox that need no drain. */
+function plannedChanges(context: PlanContext): readonly { readonly connection: string }[] {
+  const draft = new PlanDraft()
+  planProxmox(context, draft)
+  return draft.steps.flatMap(({ step }) => ('connection' in step ? [step] : []))
 }
 
 /** Checks that the machine and the VM with its ID belong together. */
@@ -64,6 +83,8 @@ export function preflightDestroy(context: PlanContext): readonly ProblemFields[]
   const unobserved = vmViews(context).flatMap((view): readonly ProblemFields[] => {
     const { name } = view.machine
     const observed = getOwn(context.facts.machines, name)
+    // Reported by checkUnreachable.
+    if (context.facts.unreachableVms?.some((vm) => vm.name === name) === true) return []
     if (observed !== undefined && view.presence !== 'unobserved') return []
     if (observed?.hidden === true) return [hiddenVm(view)]
     return [
@@ -77,7 +98,14 @@ export function preflightDestroy(context: PlanContext): readonly ProblemFields[]
       },
     ]
   })
-  return [...unobserved, ...checkCopies(ownedVms(context))]
+  const owned = ownedVms(context)
+  return [
+    ...unobserved,
+    ...checkUnreachable(context.facts),
+    ...checkProxmoxQuorum(context.facts, owned),
+    ...checkCopies(owned),
+    ...owned.flatMap(checkDestroyable),
+  ]
 }
 
 function notOwned(cluster: string, { machine: { name, vmid }, provider }: VmView, vm: VmFacts): ProblemFields {

@@ -1,0 +1,145 @@
+import { expect, test } from 'vitest'
+import { createDialer } from '../../../../../runner/clients/dial.ts'
+import { gatherFacts } from '../../../../../runner/facts/gather.ts'
+import { proxmoxClient } from '../../../../../runner/providers/proxmox/client.ts'
+import { nodeFindings } from '../../../../../runner/providers/proxmox/doctor/nodes.ts'
+import { proxmoxApi } from '../../../../../runner/providers/proxmox/connect.ts'
+import { proxmoxInventory } from '../../../../../runner/providers/proxmox/facts.ts'
+import { unreachableVms } from '../../../../../runner/providers/proxmox/unreachable-vms.ts'
+import { diagnoseCluster } from '../../../../../runner/workflows/diagnose/diagnose-cluster.ts'
+import { GUIDE_TOKEN } from '../../../../../sim/proxmox/guide-token.ts'
+import { planWithFacts } from '../../../../../src/blueprint/versions.ts'
+import { noFacts } from '../../../../../src/core/model/facts.ts'
+import { ownerMark } from '../../../../../src/core/model/owner-mark.ts'
+import { FactsJson } from '../../../../../src/core/protocol/wire.ts'
+import { clusterText, parsed, vmSite } from '../../vm-site.ts'
+
+const nodes = ['pve1', 'pve2', 'pve3'].map((node) => ({ node, cores: 16, memoryMiB: 65_536, bridges: ['vmbr0'] }))
+const W2 = { connection: 'lab', node: 'pve3', vmid: 412, name: 'w-2', address: '10.4.0.22' }
+
+test('a removed VM stays on record while its node or Proxmox is down, until it can be destroyed', async () => {
+  await using site = await vmSite({ world: { proxmox: { nodes } } })
+  const { control } = site.world.proxmox
+  const config = {
+    description: ownerMark(site.spec, 'w-2'),
+    ipconfig0: 'ip=10.4.0.22/24',
+    protection: 1,
+    parent: 'old',
+  }
+  control.addVm({ vmid: 412, node: 'pve3', config })
+  control.setJobs({ replication: [{ guest: 412, target: 'pve2' }], backup: [{ id: 'nightly', vmids: [100, 412] }] })
+  let facts = noFacts('home')
+  const refresh = async () => {
+    facts = await gatherFacts(site.spec, site.lan, facts)
+    expect(FactsJson.parse(facts)).toEqual(facts)
+    return facts
+  }
+  const strays = [
+    { ...W2, disks: [], protected: true, snapshot: 'old', replicatedTo: ['pve2'], backupJobs: ['nightly'] },
+  ]
+  expect((await refresh()).strays).toEqual(strays)
+  control.setNode('pve3', { offline: true })
+  expect(await refresh()).toMatchObject({
+    strays: [],
+    unreachableVms: [W2],
+    offers: { lab: { offline: { pve3: [412] } } },
+  })
+  control.setFaults({ serverError: { probability: 1 } })
+  expect((await refresh()).unreachableVms).toEqual([W2])
+  control.setFaults({})
+  expect((await refresh()).unreachableVms).toEqual([W2])
+  control.setNode('pve3', { offline: false })
+  expect((await refresh()).strays).toEqual(strays)
+  expect(facts.unreachableVms).toBeUndefined()
+})
+
+test('a VM is forgotten once its node has left the Proxmox cluster, or its configuration is gone', () => {
+  const before = { ...noFacts('home'), unreachableVms: [W2] }
+  const after = (vms: ReadonlyMap<number, string>, members: readonly string[]) =>
+    unreachableVms('lab', before, [], () => false, { vms, nodes: members })
+  expect(after(new Map([[412, 'pve3']]), ['pve1', 'pve3'])).toEqual([W2])
+  expect(after(new Map([[412, 'pve3']]), ['pve1'])).toEqual([])
+  expect(after(new Map(), ['pve1', 'pve3'])).toEqual([])
+})
+
+test.each([
+  ['counted from the nodes', { tokens: [GUIDE_TOKEN] }, ['plan.proxmox-no-quorum']],
+  ['read from Proxmox', {}, []],
+])('doctor and the plan report a lost quorum, %s', async (_, options, withVotes) => {
+  await using site = await vmSite({ world: { proxmox: { nodes, ...options } } })
+  const { control } = site.world.proxmox
+  const codes = async () =>
+    planWithFacts(site.spec, await gatherFacts(site.spec, site.lan)).problems.map(({ code }) => code)
+  const states = async () => (await nodeFindings('', proxmoxApi(site.lan, 'lab'), ['pve1'])).map(({ state }) => state)
+  control.setNode('pve3', { offline: true })
+  expect([await codes(), await states()]).toEqual([[], ['warning']])
+  control.setNode('pve2', { offline: true })
+  expect([await codes(), await states()]).toEqual([['plan.proxmox-no-quorum'], ['warning', 'warning', 'problem']])
+  control.setNode('pve1', { votes: 3 })
+  expect(await codes()).toEqual(withVotes)
+})
+
+test('the plan rejects a storage or an MTU that the node cannot use', async () => {
+  await using site = await vmSite()
+  const { control } = site.world.proxmox
+  const problems = async (from: string, to: string) => {
+    const spec = parsed(clusterText().replace(from, to))
+    return planWithFacts(spec, await gatherFacts(spec, site.lan)).problems
+  }
+  const unusable = [{ code: 'plan.storage-unusable', remedy: expect.not.stringContaining('tank') }]
+  for (const limit of [{ disabled: true }, { nodes: ['pve2'] }, { content: ['iso'] }]) {
+    control.setStorage({ storage: 'tank', type: 'dir', content: ['images', 'import'], sizeGiB: 900, ...limit })
+    expect(await problems('local-lvm', 'tank')).toMatchObject(unusable)
+    expect(await problems('bridge: vmbr0', 'imageStorage: tank')).toMatchObject(unusable)
+  }
+  expect(await problems('bridge: vmbr0', 'mtu: 9000')).toMatchObject([{ code: 'plan.mtu-above-bridge' }])
+  control.setNode('pve1', { mtu: 9000 })
+  expect(await problems('bridge: vmbr0', 'mtu: 9000')).toEqual([])
+  control.setFaults({ serverError: { probability: 1, match: '/pve1/network' } })
+  const { notes } = site.plan(site.spec, await gatherFacts(site.spec, site.lan))
+  expect(notes).toContainEqual(expect.stringContaining('bridges of pve1 could not be read'))
+})
+
+test('any one read may fail once, and doctor names a VM that is stopped', async () => {
+  const reads = new Set<string>()
+  await using site = await vmSite({ world: { proxmox: { observe: ({ path }) => void reads.add(path) } } })
+  const { control } = site.world.proxmox
+  control.addVm({ vmid: 401, node: 'pve1', config: { description: ownerMark(site.spec, 'cp-1'), protection: 1 } })
+  const inventory = async () => {
+    const read = await proxmoxInventory(site.spec, site.lan)
+    return { facts: read.facts, machine: read.machineFacts('cp-1', undefined) }
+  }
+  const expected = await inventory()
+  expect(expected.machine?.vm?.protected).toBe(true)
+  for (const match of Array.from(reads)) {
+    control.setFaults({ serverError: { calls: [1], match } })
+    expect({ match, ...(await inventory()) }).toEqual({ match, ...expected })
+  }
+  site.lan.keys.recordKubeconfig('unreadable')
+  const findings: unknown[] = []
+  for await (const finding of diagnoseCluster(site.lan)) findings.push(finding)
+  expect(findings).toContainEqual(
+    expect.objectContaining({ state: 'problem', what: 'the VM of cp-1 is stopped on pve1' }),
+  )
+})
+
+test('a connection moves on to its fallbacks, verifies them, and repeats no write', async () => {
+  const seen: string[] = []
+  await using site = await vmSite({ world: { proxmox: { observe: ({ method }) => void seen.push(method) } } })
+  const connection = site.config.connections['lab']
+  if (connection?.kind !== 'proxmox') throw new Error('the configuration lost its connection')
+  const { url } = connection
+  const clientWith = (fallback: NonNullable<typeof connection.fallbacks>[number]) => {
+    const down = { ...connection, url: 'https://10.4.0.3:8006', fallbacks: [fallback] }
+    const client = proxmoxClient('lab', down, createDialer(site.config.proxy), site.lan.clock)
+    return { ...client, [Symbol.asyncDispose]: () => client.close() }
+  }
+  await using untrusted = clientWith({ url, tls: { check: 'system' } })
+  await expect(untrusted.version()).rejects.toMatchObject({ remedy: expect.stringContaining('fallbacks[0].tls') })
+  await using writer = clientWith({ url })
+  const write = writer.change('POST', '/nodes/pve1/qemu', {}, { timeoutMs: 1_000 })
+  await expect(write).rejects.toMatchObject({ code: 'proxmox.unreachable' })
+  expect(seen).toEqual([])
+  await using reader = clientWith({ url })
+  expect(await reader.version()).toMatch(/^9\./)
+})
