@@ -132,7 +132,8 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
   const facts = await readFacts({ from: 'live', config }, spec)
   if (facts.detached !== undefined) return { cluster, facts, problems: [] }
   const unknown = missingHostKeysProblem(spec, facts)
-  const planned = unknown === undefined ? planWithFacts(spec, facts) : { problems: [unknown.toJSON()] }
+  const planned: ReturnType<typeof planWithFacts> =
+    unknown === undefined ? planWithFacts(spec, facts) : { problems: [unknown.toJSON()] }
   const failure =
     facts.gitops === undefined ? undefined : engineProblem(facts.gitops.engine, facts.gitops.status, cluster)
   const backup = backupState(spec, facts, facts.backup?.newest ? undefined : await lastRun(spec, config))
@@ -145,7 +146,9 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
   if (unread !== undefined) return { cluster, facts, problems: [{ ...unread, retry: 'later' }] }
   const outage = apiOutage(facts)
   const isReported = planned.problems.some(({ code }) => code === API_UNREACHABLE)
-  const unreachable = outage === undefined || isReported ? [] : [outageProblem(cluster, outage)]
+  // A plan's notes have the details.
+  const details = planned.plan === undefined ? outage : undefined
+  const unreachable = outage === undefined || isReported ? [] : [outageProblem(cluster, details)]
   const drift = unknown === undefined ? await liveDrift(spec, facts, config) : undefined
   return {
     cluster,

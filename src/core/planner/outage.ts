@@ -27,7 +27,8 @@ export function checkAgainstLastSeen(context: PlanContext): readonly ProblemFiel
   )
 }
 
-export function outageProblem(cluster: string, { error, lastSeen }: ApiOutage): ProblemFields {
+export function outageProblem(cluster: string, outage: ApiOutage | undefined): ProblemFields {
+  const { error, lastSeen } = outage ?? {}
   const seen = lastSeen === undefined ? '' : `; it was ${describeLastSeen(lastSeen)}`
   return {
     code: API_UNREACHABLE,
