@@ -12,12 +12,9 @@ export const WIDE_FILES = [
   'test/integration/gitea/setup.test.ts',
   'test/integration/gitea/sign-in.test.ts',
   'test/integration/gitea/worker.test.ts',
-  'test/integration/input-limits.test.ts',
   'test/integration/programs/ansible.test.ts',
   'test/integration/programs/diff-dry-run.test.ts',
   'test/integration/programs/rbac.test.ts',
   'test/integration/root/git-server.test.ts',
-  'test/integration/runner/distributions/k3s/tailnet-servers.test.ts',
   'test/integration/sweeps/k3s-crash.test.ts',
-  'test/integration/worker/init.test.ts',
 ]

@@ -212,6 +212,8 @@ describe.each(selectCases(SITES, 1))('recovering the runner of a separate app on
     ])
     expect(readFileSync(path(`.slipway/${home()}/deploy-key`), 'utf8')).not.toBe(lostKeys[`${home()}/deploy-key`])
     expect(globSync(path('.slipway/{up.env,app}'))).toEqual([])
+    // The lost runner may not have been allowed to purge volumes.
+    expect(readFileSync(path('runner.yaml'), 'utf8')).not.toContain('purgeVolumesAfter')
   })
 
   test('without a backup, authorizing the new key on the machines is enough', async () => {
