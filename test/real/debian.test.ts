@@ -1,10 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { newSigningKey, writeRepository, type SmallPackage } from '../../lab/apt-repository.ts'
 import { openMachine, type Machine } from '../../lab/machine.ts'
+import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { openNetwork } from '../../lab/network.ts'
 import { openPackageServer } from '../../lab/package-server.ts'
 import { missingForLab } from '../../lab/requirements.ts'
@@ -142,17 +143,16 @@ async function site() {
     const config = readRunnerConfig(join(folder, 'runner.yaml'))
     const keystore = fileKeystore(join(folder, 'state'))
     const { publicKey } = await fileLanKeys(keystore, 'local', 'any', systemClock).site()
+    const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, network, 'debian')).path
     const machines = new Map<Name, Machine>()
     for (const [index, name] of (['n-1', 'n-2'] as const).entries()) {
-      const own = join(ARTIFACT_CACHE, `${process.pid}-${name}`)
-      mkdirSync(own, { recursive: true })
       const machine = parts.use(
         await openMachine({
           name,
           number: 11 + index,
           network,
           root,
-          folder: own,
+          folder: join(disks, name),
           authorizedKeys: [publicKey],
           debian: `${server.url}/debian`,
         }),

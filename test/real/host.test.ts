@@ -1,8 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { openMachine } from '../../lab/machine.ts'
+import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { openNetwork } from '../../lab/network.ts'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
@@ -61,15 +62,14 @@ async function preparedMachine(): Promise<HostUnderTest & { prepare(): Promise<v
     writeFileSync(join(folder, 'runner.yaml'), 'connections: {}\n', { mode: 0o600 })
     const keystore = fileKeystore(join(folder, 'state'))
     const { publicKey } = await fileLanKeys(keystore, 'local', 'any', systemClock).site()
-    const own = join(ARTIFACT_CACHE, `${process.pid}-host`)
-    mkdirSync(own, { recursive: true })
+    const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, network, 'host')).path
     const machine = parts.use(
       await openMachine({
         name: 'cp-1',
         number: 11,
         network,
         root: await rootFilesystem(ARTIFACT_CACHE),
-        folder: own,
+        folder: join(disks, 'cp-1'),
         authorizedKeys: [publicKey],
         debian: site.debian,
       }),
