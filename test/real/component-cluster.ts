@@ -57,9 +57,13 @@ export interface ComponentCluster extends AsyncDisposable {
 export function missingForComponents(options: ComponentOptions): string | undefined {
   const { images = [], controllers = [], charts, archives = {}, software = [] } = options
   const artifacts = [...images.flatMap((set) => set.artifacts), ...controllers.map(({ artifact }) => artifact)]
-  const supplied = [missingCharts(Object.keys(charts)), missingSoftware(...software, ...Object.keys(archives))]
-  const unsupplied = supplied.filter((line) => line !== undefined).join('; ') || undefined
-  return missingForLab() ?? missingForArtifacts() ?? missingForCi(...artifacts) ?? unsupplied ?? missingPrograms('helm')
+  const missing = [
+    missingForCi(...artifacts),
+    missingCharts(Object.keys(charts)),
+    missingSoftware(...software, ...Object.keys(archives)),
+    missingPrograms('helm'),
+  ].filter((line) => line !== undefined)
+  return missingForLab() ?? missingForArtifacts() ?? (missing.join('; ') || undefined)
 }
 
 /** Adds the site's charts and its images of quay.io to the `mirrors` section in a spec's text. */
