@@ -23,19 +23,32 @@ export function planRun(args: readonly string[], environment: NodeJS.ProcessEnv)
   const list = join(scratch.path, 'files.json')
   const command = [VITEST, 'list', '--project=real', '--filesOnly', `--json=${list}`, ...args]
   spawnSync(process.execPath, command, { stdio: 'inherit' })
-  const found = existsSync(list) ? (JSON.parse(readFileSync(list, 'utf8')) as readonly { file: string }[]) : []
-  if (found.length === 0) throw new Error(`These arguments select no file in test/real: ${args.join(' ')}`)
+  if (!existsSync(list)) throw new Error(`Vitest failed with these arguments: ${args.join(' ')}. See --help.`)
+  const found = JSON.parse(readFileSync(list, 'utf8')) as readonly { file: string }[]
+  const files = found.map(({ file }) => relative('.', file)).toSorted()
   // Only Vitest knows which of its options take a value.
   const isFilter = (word: string, index: number): boolean =>
     !word.startsWith('-') && parseCLI(['vitest', 'run', ...args.with(index, '\0')]).filter.includes('\0')
+  // Vitest ignores a misspelt name if another one matches, and the run would pass without that file.
+  const unmatched =
+    files.length === 0 ? args : args.filter((word, index) => isFilter(word, index) && !matchesAny(word, files))
+  if (files.length === 0 || unmatched.length > 0)
+    throw new Error(`These arguments select no file in test/real: ${unmatched.join(' ')}`)
   return {
     id: `${new Date().toISOString().replaceAll(':', '-')}-${process.pid}`,
-    files: found.map(({ file }) => relative('.', file)).toSorted(),
+    files,
     options: args.filter((word, index) => !isFilter(word, index)),
     lines: args.filter((word, index) => isFilter(word, index) && /:\d+$/.test(word)),
     variables: Object.fromEntries(VARIABLES.flatMap((name) => (environment[name] ? [[name, environment[name]]] : []))),
     results: {},
   }
+}
+
+/** As in Vitest, a filter is a path or any part of one, in any letter case, and may end in `:LINE`. */
+function matchesAny(filter: string, files: readonly string[]): boolean {
+  const name = filter.replace(/:\d+$/, '')
+  const parts = [name, relative('.', name)].map((part) => part.toLowerCase())
+  return files.some((file) => parts.some((part) => file.toLowerCase().includes(part)))
 }
 
 /** Runs the files of a recorded run that have no result yet, one at a time, and records each result. */

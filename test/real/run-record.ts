@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { z } from 'zod'
 
 export interface Counts {
   readonly passed: number
@@ -7,29 +8,35 @@ export interface Counts {
   readonly skipped: number
 }
 
-export interface FileResult extends Counts {
+const FileResultJson = z.object({
+  passed: z.number(),
+  failed: z.number(),
+  skipped: z.number(),
   /** The prerequisites for which tests were skipped, or an empty string. */
-  readonly missing: string
-  readonly commit: string
+  missing: z.string(),
+  commit: z.string(),
   /** True if the working tree differed from the commit. */
-  readonly modified: boolean
-  readonly seconds: number
-  readonly endedAt: string
-}
+  modified: z.boolean(),
+  seconds: z.number(),
+  endedAt: z.string(),
+})
+export type FileResult = Readonly<z.infer<typeof FileResultJson>>
 
-/** One run of lab files, with all that is needed to continue it. */
-export interface Run {
+const Strings = z.array(z.string()).readonly()
+const RunJson = z.object({
   /** The name of its record. Names sort by the time of the start. */
-  readonly id: string
+  id: z.string(),
   /** Paths in the checkout, in the order in which they run. */
-  readonly files: readonly string[]
+  files: Strings,
   /** Arguments for Vitest, apart from the file. */
-  readonly options: readonly string[]
+  options: Strings,
   /** Filters of the form `FILE:LINE`. */
-  readonly lines: readonly string[]
-  readonly variables: Readonly<Record<string, string>>
-  readonly results: Readonly<Record<string, FileResult>>
-}
+  lines: Strings,
+  variables: z.record(z.string(), z.string()),
+  results: z.record(z.string(), FileResultJson),
+})
+/** One run of lab files, with all that is needed to continue it. */
+export type Run = Readonly<z.infer<typeof RunJson>>
 
 /** All recorded runs, the oldest first. */
 export function readRuns(directory: string): readonly Run[] {
@@ -37,7 +44,7 @@ export function readRuns(directory: string): readonly Run[] {
   return names.toSorted().map((name) => {
     const path = join(directory, name)
     try {
-      return JSON.parse(readFileSync(path, 'utf8')) as Run
+      return RunJson.parse(JSON.parse(readFileSync(path, 'utf8')))
     } catch (cause) {
       throw new Error(`Cannot read the record ${path}. Delete it.`, { cause })
     }
@@ -102,7 +109,7 @@ function rowOf(file: string, result: FileResult, run: Run): readonly string[] {
     `${result.seconds} s`,
     `${result.commit.slice(0, 8)}${result.modified ? ' (modified)' : ''}`,
     result.endedAt.replace(/:[\d.]+Z$/, 'Z'),
-    [...options, result.missing].join(' '),
+    [options.join(' '), result.missing].filter(Boolean).join('; '),
   ]
 }
 

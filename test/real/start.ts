@@ -31,11 +31,13 @@ async function main(args: readonly string[]): Promise<number> {
   }
   const alone = args.find((word) => word === '--continue' || word === '--record')
   if (alone !== undefined && args.length > 1) throw new Error(`${alone} takes no other arguments.\n\n${USAGE}`)
+  // A damaged record must stop a new run before it is saved, because it could replace the interrupted one.
+  const runs = readRuns(RECORDS)
   if (alone === '--record') {
-    printRecord(readRuns(RECORDS))
+    printRecord(runs)
     return 0
   }
-  const { id } = alone === '--continue' ? runToContinue(readRuns(RECORDS)) : startRun(args)
+  const { id } = alone === '--continue' ? runToContinue(runs) : startRun(args)
   const run = await finishRun(RECORDS, id)
   const total = totalOf(run)
   console.log(`\n${formatResults([run])}\n${formatCounts(total)}`)
@@ -68,8 +70,8 @@ function printRecord(runs: readonly Run[]): void {
   const pending = pendingFiles(run)
   console.log(
     `\nThe run ${run.id} has ${pending.length} of ${run.files.length} files left, starting with ${pending[0]}.`,
-    '\nIf it was interrupted, continue it with `.ci/run real --continue`.',
   )
+  console.log('If it was interrupted, continue it with `.ci/run real --continue`.')
 }
 
 try {

@@ -1,6 +1,15 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -101,6 +110,17 @@ test("passes Vitest's options to each selected file, and counts a file whose Vit
   expect(lab.read('counts')).toBe('1 0 1\n0 1 0')
   expect(await lab.run('--continue')).toEqual({ status: 2, output: expect.stringContaining('no interrupted run') })
   expect(await lab.run('three')).toEqual({ status: 2, output: expect.stringContaining('select no file') })
+})
+
+test('starts no run with a misspelt file, an unknown option or a damaged record', async () => {
+  const lab = checkoutWith({ one: "test('passes', () => {})" })
+  const refusal = (pattern: RegExp) => ({ status: 2, output: expect.stringMatching(pattern) })
+  expect(await lab.run('./test/real/one.test.ts:3', 'ONE', 'tow')).toEqual(refusal(/no file in test\/real: tow$/m))
+  expect(await lab.run('one', '--contine')).toEqual(refusal(/Vitest failed with these arguments/))
+  mkdirSync(join(lab.root, 'runs'))
+  writeFileSync(join(lab.root, 'runs/damaged.json'), '{}')
+  expect(await lab.run('one')).toEqual(refusal(/damaged\.json\. Delete it/))
+  expect(readdirSync(join(lab.root, 'runs'))).toEqual(['damaged.json'])
 })
 
 test('an interrupted run survives the retry of one file, but not a new run of all its files', () => {
