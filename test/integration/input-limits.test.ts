@@ -42,4 +42,4 @@ test('every reader refuses expensive input under a 256 MB heap, and names the fi
     aliases: everywhere('spec.too-many-values', '200,000 values', 'alias'),
     'merge keys': everywhere('spec.too-many-values', '200,000 values', 'alias'),
   })
-}, 180_000)
+})
