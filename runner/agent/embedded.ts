@@ -1,7 +1,8 @@
 import type { Log } from '../../src/ports/log.ts'
+import { redact } from '../../src/secrets/redact.ts'
 import { systemClock } from '../clients/system-clock.ts'
 import type { RunnerConfig } from '../config.ts'
-import { readIdentity } from '../state/identity.ts'
+import { readIdentity, writeIdentity } from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
 import type { AppTransport } from './app-client.ts'
 import { enroll, type ManualKey } from './enroll.ts'
@@ -19,6 +20,8 @@ export interface EmbeddedApp {
   readonly transport: AppTransport
   /** The ids of the repositories that the app has enrolled this runner for. */
   enrolledRepositories(runner: string): Promise<readonly string[]>
+  /** The default branch that the forge reports now, by repository ID. */
+  defaultBranches(): Promise<ReadonlyMap<string, string>>
   /** A one-time enrollment token for `owner/name`. */
   createToken(repository: string): Promise<string>
 }
@@ -38,6 +41,7 @@ export async function runEmbeddedRunner(
   await enrollEmbedded(app, config, keys, ({ page, title, publicKey }) =>
     log.warn(`add the deploy key "${title}" without write access at ${page}: ${publicKey}`),
   )
+  await followDefaultBranches(app, keys, log)
   log.info(`watching ${config.repositories.join(', ')} for pull requests`)
   let latest = config
   await using _ = startHeartbeats({ config: () => latest, keys, clock: systemClock, log })
@@ -57,6 +61,24 @@ export async function enrollEmbedded(
     const token = await app.createToken(repository)
     await enroll({ app: EMBEDDED_APP, token, name: RUNNER_NAME, config, keys, transport: app.transport, onManualKey })
   }
+}
+
+/** Records a changed default branch. Enrolling again would do so too, but would also replace the deploy key. */
+async function followDefaultBranches(app: EmbeddedApp, keys: Keystore, log: Log): Promise<void> {
+  // Backups must run even if the forge is down.
+  const branches = await app.defaultBranches().catch((error: unknown) => {
+    log.warn('cannot check whether a default branch has changed', { error: redact(String(error)) })
+    return undefined
+  })
+  const identity = readIdentity(keys)
+  if (branches === undefined || identity === undefined) return
+  const repositories = identity.repositories.map((offer) => {
+    const branch = branches.get(offer.repository) ?? offer.branch
+    return branch === offer.branch ? offer : { ...offer, branch }
+  })
+  const changed = repositories.filter((offer) => !identity.repositories.includes(offer))
+  if (changed.length > 0) writeIdentity(keys, { ...identity, repositories })
+  for (const { fullName, branch } of changed) log.info(`the default branch of ${fullName} is now ${branch}`)
 }
 
 /** True if `runner.yaml` lists the repository under its name, or under the name that it had at enrollment. */

@@ -4,7 +4,14 @@ import { Problem } from '../../src/core/base/problem.ts'
 import { newSigningKey, signerFrom } from '../../src/secrets/signing.ts'
 import { type AppTransport, enrollAtApp } from './app-client.ts'
 import type { RunnerConfig } from '../config.ts'
-import { gitKeyFile, IDENTITY_FILE, readIdentity, SIGNING_KEY_FILE, type RunnerIdentity } from '../state/identity.ts'
+import {
+  gitKeyFile,
+  IDENTITY_FILE,
+  readIdentity,
+  SIGNING_KEY_FILE,
+  type RunnerIdentity,
+  writeIdentity,
+} from '../state/identity.ts'
 import type { Keystore } from '../state/keystore.ts'
 
 /** A deploy key that the user must add, and the page for it. */
@@ -84,7 +91,7 @@ export async function enroll(input: {
     appKey: response.appKey,
     repositories: [...known, ...response.repositories],
   }
-  keys.write(IDENTITY_FILE, `${JSON.stringify(identity, null, 2)}\n`)
+  writeIdentity(keys, identity)
   keys.remove(pending)
   keys.remove(`${pending}.pub`)
   for (const page of response.deployKeysPages ?? [])

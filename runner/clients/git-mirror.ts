@@ -14,6 +14,10 @@ const CACHED_FILES = 32
 /** Cached ancestry checks. The same ones repeat while an engine catches up. */
 const CACHED_ANCESTRY_CHECKS = 1_024
 
+/** The runner follows the branch in its enrollment record, which the app cannot change. */
+export const CHANGED_BRANCH_REMEDY =
+  'If the default branch was renamed or replaced, restart `slipway up`; or enroll a separate runner again with a new token, and restart it.'
+
 /**
  * The runner's own bare copy of a repository, fetched with its own read-only key and a pinned host key. Nothing from
  * the repository is executed or checked out: no hooks, submodules, filters or LFS.
@@ -216,6 +220,8 @@ function lruCache<T>(limit: number): (key: string, load: () => Promise<T>) => Pr
 const CORRUPT =
   /object \w+ \(stored in .* is corrupt|did not send all necessary objects|not a git repo|\.lock': File exists/
 
+const NO_SUCH_BRANCH = /couldn't find remote ref/i
+
 /** How OpenSSH and forges reject a key for a repository. A lost connection matches none of these. */
 const REFUSED = /Permission denied \(|repository .*not found|could not be found|access denied|unauthorized/i
 
@@ -281,7 +287,9 @@ class GitExit extends Problem {
     super({
       code: 'git.unreachable',
       what,
-      remedy: 'Check that the key is registered for the repository and that the host key is the one expected.',
+      remedy: NO_SUCH_BRANCH.test(what)
+        ? CHANGED_BRANCH_REMEDY
+        : 'Check that the key is registered for the repository and that the host key is the one expected.',
       retry: 'now',
     })
     this.exit = exit

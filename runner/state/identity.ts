@@ -37,6 +37,10 @@ export function readIdentity(keys: Keystore): RunnerIdentity | undefined {
   }
 }
 
+export function writeIdentity(keys: Keystore, identity: RunnerIdentity): void {
+  keys.write(IDENTITY_FILE, `${JSON.stringify(identity, null, 2)}\n`)
+}
+
 /** The repository in the form that specs and plans use. */
 export function repositoryOf(offer: RepositoryOffer): Repository {
   return { sshUrl: offer.sshUrl, branch: offer.branch, knownHosts: offer.knownHosts }

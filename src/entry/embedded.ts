@@ -63,6 +63,9 @@ function runnerAccess(app: App, handle: (request: Request) => Promise<Response>)
       const stored = (await app.store.get<RunnerDocument>(keys.runner(runner)))?.value
       return stored === undefined || stored.revoked !== undefined ? [] : stored.repositories.map(({ id }) => id)
     },
+    async defaultBranches(): Promise<ReadonlyMap<string, string>> {
+      return new Map((await findRepositories(app, [])).map(({ id, defaultBranch }) => [id, defaultBranch]))
+    },
     async createToken(repository: string): Promise<string> {
       return (await createToken(app, await findRepositories(app, [repository]))).token
     },

@@ -16,7 +16,7 @@ import type { RunnerConfig } from '../../config.ts'
 import { forgetAppliedFile } from '../../state/applied-file.ts'
 import type { FactsArchive } from '../../state/facts-archive.ts'
 import { readClusterFile } from '../cluster-file.ts'
-import type { GitMirror } from '../../clients/git-mirror.ts'
+import { CHANGED_BRANCH_REMEDY, type GitMirror } from '../../clients/git-mirror.ts'
 import { repositoryOf, type RunnerIdentity } from '../../state/identity.ts'
 import type { Keystore } from '../../state/keystore.ts'
 import { deniedProblem } from '../../workflows/policy/policy.ts'
@@ -97,7 +97,7 @@ export async function acceptJob(
     throw rejected(
       'runner.not-merged',
       `commit ${request.commit.slice(0, 12)} is not on ${offer.branch}`,
-      'Merge it first.',
+      `Merge it first. ${CHANGED_BRANCH_REMEDY}`,
     )
   const newest = appliedCommit(keys, request.repository, request.cluster)
   if (newest !== undefined && newest !== request.commit && !(await mirror.isAncestor(newest, request.commit)))

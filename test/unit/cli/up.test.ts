@@ -46,7 +46,7 @@ test('up rejects settings that are missing, exposed or supplied by a branch', as
   expect(await problem()).toMatchObject(matching('app.settings-file', 'tracked by Git'))
 })
 
-test('up enrolls for each repository once, and again if the app has lost the record', async () => {
+test('up enrolls for each repository once, follows its default branch, and enrolls again if the app has lost the record', async () => {
   await using forge = await simGitlab()
   using place = temporaryRepository()
   for (const name of ['house/one', 'house/two']) await forge.createRepo(name, { 'README.md': '' })
@@ -65,7 +65,15 @@ test('up enrolls for each repository once, and again if the app has lost the rec
   configure(place.folder, 'house/one')
   expect(await enrollments()).toBe(1)
   configure(place.folder, 'house/one, House/Two')
-  expect([await enrollments(), await enrollments()]).toEqual([1, 0])
+  expect(await enrollments()).toBe(1)
+  // As if the branch had been renamed since.
+  const identityFile = join(place.folder, '.slipway/identity.json')
+  const identity = readFileSync(identityFile, 'utf8')
+  writeFileSync(identityFile, identity.replace('"main"', '"master"'))
+  expect(await run({ SLIPWAY_GITLAB_TOKEN: 'revoked' })).toContain('cannot check whether a default branch has changed')
+  expect(readFileSync(identityFile, 'utf8')).toContain('"master"')
+  expect(await enrollments()).toBe(0)
+  expect(readFileSync(identityFile, 'utf8')).toBe(identity)
   expect(await forge.deployKeys('house/two')).toMatchObject([{ title: 'slipway runner up', readOnly: true }])
 
   rmSync(join(place.folder, '.slipway/app/slipway.sqlite'))

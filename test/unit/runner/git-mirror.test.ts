@@ -133,6 +133,11 @@ describe('the mirror of a repository', () => {
     expect(await mirror.readFile(commit, 'most')).toHaveLength(1024 * 1024)
   })
 
+  test('does not blame the key for a branch that is gone', async () => {
+    const renamed = gitMirror(keys.path('git/5'), { ...repository, branch: 'master' }, keys.path('git/1/key'), keys)
+    await expect(renamed.fetch()).rejects.toMatchObject({ remedy: expect.stringContaining('default branch') })
+  })
+
   test('fails with an unregistered key or an unexpected host key', async () => {
     await keys.sshKey('git/2/key', 'stranger')
     const stranger = gitMirror(keys.path('git/2'), repository, keys.path('git/2/key'), keys)
