@@ -150,7 +150,7 @@ export function eventLine(event: RunEventBody): string | undefined {
     case 'step-started':
       return `${event.step}: started`
     case 'step-progress':
-      return `${event.step}: ${redact(event.text)}`
+      return `${event.step}: ${event.warning ? 'warning: ' : ''}${redact(event.text)}`
     case 'step-done':
       if (event.outcome === 'away') return `${event.step}: skipped, its machine is offline`
       return `${event.step}: ${event.outcome === 'already' ? 'already done' : 'done'} in ${(event.tookMs / 1000).toFixed(1)} s`

@@ -15,7 +15,7 @@ export function wireEvent(event: RunEventBody): RunEventBody {
     case 'step-started':
       return event
     case 'step-progress':
-      return { ...event, text: clean(event.text, WIRE_LIMITS.progress) }
+      return { kind: event.kind, step: event.step, text: clean(event.text, WIRE_LIMITS.progress) }
     case 'step-done':
       return { ...event, tookMs: Math.round(event.tookMs) }
     case 'step-failed':

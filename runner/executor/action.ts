@@ -10,6 +10,8 @@ export type CheckResult = 'needed' | 'done'
 export interface ActionContext {
   /** Reports one line of progress to the user. It must not contain a secret. */
   progress(text: string): void
+  /** Reports something that the user must know although the step succeeds. Unlike progress, it stays visible. */
+  readonly warn?: (text: string) => void
   /** Aborted on an emergency stop, a cancellation or a lost lease. Waits must end at once, and no change may start. */
   readonly signal: AbortSignal
   /** The `monotonicNow` at which the executor gives up on this attempt. */

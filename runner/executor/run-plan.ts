@@ -206,10 +206,12 @@ async function attemptStep<Lan>(
   const timeout = new AbortController()
   const gateContext = { signal: input.signal, progress }
   let timer: ReturnType<typeof setTimeout> | undefined
+  const warn = (text: string): void =>
+    input.emit({ kind: 'step-progress', step: planned.id, text: redactStart(text, 500), warning: true })
   const startTimer = (): ActionContext => {
     timer = setTimeout(() => timeout.abort(), action.timeoutMs)
     const signal = AbortSignal.any([input.signal, timeout.signal])
-    return { signal, deadline: monotonicNow(input.clock) + action.timeoutMs, progress }
+    return { signal, deadline: monotonicNow(input.clock) + action.timeoutMs, progress, warn }
   }
   const finish = async (): Promise<'done'> => {
     clearTimeout(timer)

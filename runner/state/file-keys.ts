@@ -12,6 +12,14 @@ import type { LanKeys } from './keys.ts'
 /** The SHA-256 of each downloaded artifact, by URL. */
 const ArtifactDigests = z.record(z.string(), z.string())
 
+const PreviousSize = z.object({
+  vmid: z.int(),
+  cores: z.int(),
+  sockets: z.int(),
+  memory: z.int(),
+  vcpus: z.int().optional(),
+})
+
 /** An interrupted run reuses its token for up to a day. After that, a new token is generated. */
 const TOKEN_REUSE_MS = 24 * 3_600_000
 
@@ -70,6 +78,7 @@ export function fileLanKeys(
   const line = (name: string): string | undefined => keys.read(`${directory}/${name}`)?.trim()
   const write = (name: string, text: string): void => keys.write(`${directory}/${name}`, text)
   const hostKeyName = (machine: string): string => `host-keys/${machine}`
+  const sizeFile = (machine: string): string => `${directory}/previous-sizes/${machine}.json`
   const removePair = (name: string): void => {
     keys.remove(`${directory}/${name}`)
     keys.remove(`${directory}/${name}.pub`)
@@ -160,6 +169,11 @@ export function fileLanKeys(
     recordHostKey: (machine, publicKey) => write(hostKeyName(machine), `${publicKey.trim()}\n`),
     forgetHostKey: (machine) => keys.remove(`${directory}/${hostKeyName(machine)}`),
     hostKeyFile: (machine) => keys.path(`${directory}/${hostKeyName(machine)}`),
+    previousSize: (machine) => readStateDocument(keys, sizeFile(machine), PreviousSize),
+    recordPreviousSize(machine, size) {
+      if (size === undefined) keys.remove(sizeFile(machine))
+      else keys.write(sizeFile(machine), `${JSON.stringify(size)}\n`)
+    },
     kubeconfig: () => keys.read(`${directory}/kubeconfig`),
     recordKubeconfig: (text) => write('kubeconfig', text),
     forgetKubeconfig: () => keys.remove(`${directory}/kubeconfig`),

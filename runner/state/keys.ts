@@ -2,6 +2,15 @@ import type { AgeKeyPair } from '../../src/secrets/age.ts'
 import type { SshKeyPair } from '../../src/secrets/ssh-key.ts'
 import type { ImportRecord } from './import-record.ts'
 
+/** The CPU and memory settings of a VM. `memory` is in MiB. */
+export interface VmSize {
+  readonly vmid: number
+  readonly cores: number
+  readonly sockets: number
+  readonly memory: number
+  readonly vcpus?: number | undefined
+}
+
 /** A cluster's key material. It is generated on the LAN and stored only by the runner. */
 export interface LanKeys {
   /** The key pair with which the runner logs in to hosts. Its public key is installed on the VMs that it creates. */
@@ -59,6 +68,9 @@ export interface LanKeys {
   forgetHostKey(machine: string): void
   /** The path of the recorded host key, for messages. */
   hostKeyFile(machine: string): string
+  /** The size that a machine's VM last ran with, from its shutdown for a resize until it runs again. */
+  previousSize(machine: string): VmSize | undefined
+  recordPreviousSize(machine: string, size: VmSize | undefined): void
   /** The admin kubeconfig, as the distribution wrote it. */
   kubeconfig(): string | undefined
   recordKubeconfig(text: string): void

@@ -8,8 +8,18 @@ export interface ProxmoxVm {
   readonly description: string
   readonly lock?: string
   readonly template: boolean
+  /** The state of its HA resource, such as `started` or `error`. Only `findVm` reads it. */
+  readonly haState?: string | undefined
   /** The configuration as the API returns it. */
   readonly config: Readonly<Record<string, unknown>>
+}
+
+export interface TaskOptions {
+  readonly timeoutMs: number
+  readonly signal?: AbortSignal
+  readonly progress?: (text: string) => void
+  /** Receives each warning of a task that succeeded. */
+  readonly warn?: ((text: string) => void) | undefined
 }
 
 /** The parts of the Proxmox VE API that Slipway uses. A call that starts a task waits for it to finish. */
@@ -37,6 +47,6 @@ export interface ProxmoxApi {
     method: 'POST' | 'PUT' | 'DELETE',
     path: string,
     body: Readonly<Record<string, unknown>>,
-    options: { readonly timeoutMs: number; readonly signal?: AbortSignal; readonly progress?: (text: string) => void },
+    options: TaskOptions,
   ): Promise<unknown>
 }

@@ -7,7 +7,7 @@ import { type Clock, monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ProxmoxConnection } from '../../config.ts'
 import type { Dial } from '../../clients/https-agent.ts'
-import type { ProxmoxApi, ProxmoxVm } from './api.ts'
+import type { ProxmoxApi, ProxmoxVm, TaskOptions } from './api.ts'
 import { certificateRemedy, type Endpoint, openEndpoints } from './endpoints.ts'
 import { readSecretFile } from '../../clients/secret-file.ts'
 
@@ -28,6 +28,10 @@ const LOG_LINES = 500
 const MAX_LOG_PAGES = 20
 const FAILURE_LINES = 4
 const NOT_IMPLEMENTED = 501
+/** Warnings reported per task. */
+const MAX_WARNINGS = 10
+/** Before Proxmox VE 9, a disk that cannot be removed gets a plain log line, and the task ends with OK. */
+const WARNING_LINE = /^(?:WARN: |(?=Could not remove disk ))/
 const MAX_VMS = 1_000
 /** VM configurations read in parallel. */
 const PARALLEL_READS = 4
@@ -176,7 +180,7 @@ export function proxmoxClient(
     }))
   }
 
-  /** Reads a VM's status or configuration from its node. Returns `undefined` if the VM was deleted in the meantime. */
+  /** Reads a VM's status or configuration from its node. Returns `undefined` if the VM was deleted or has migrated. */
   async function readVm(
     { node, kind, vmid }: VmResource,
     what: 'status/current' | 'config' | 'config?current=1',
@@ -193,10 +197,41 @@ export function proxmoxClient(
     }
   }
 
-  async function awaitTask(
-    upid: string,
-    options: { readonly timeoutMs: number; readonly signal?: AbortSignal; readonly progress?: (text: string) => void },
-  ): Promise<void> {
+  /**
+   * Reads a VM on whichever node has it. Its old node says "does not exist" after a migration too, so a VM counts as
+   * deleted only once the cluster no longer lists it.
+   */
+  async function followVm(
+    listed: VmResource,
+    read: (row: VmResource) => Promise<ProxmoxVm | undefined>,
+  ): Promise<ProxmoxVm | undefined> {
+    let row = listed
+    for (const delay of GET_RETRY_DELAYS_MS) {
+      const vm = await read(row)
+      if (vm !== undefined) return vm
+      const again = (await listVms()).find(({ vmid }) => vmid === listed.vmid)
+      if (again === undefined) return undefined
+      if (again.node === row.node) await clock.sleep(delay)
+      row = again
+    }
+    throw new ProxmoxApiError(name, 500, `VM ${row.vmid} is listed on ${row.node}, which does not have it`)
+  }
+
+  async function readWithStatus(row: VmResource): Promise<ProxmoxVm | undefined> {
+    const [status, config] = await Promise.all([readVm(row, 'status/current'), readVm(row, 'config')])
+    if (status === undefined || config === undefined) return undefined
+    const haState = isRecord(status['ha']) ? status['ha']['state'] : undefined
+    return { ...vmOf(row, status['status'] === 'running', config), ...(typeof haState === 'string' && { haState }) }
+  }
+
+  /** For a running VM, reads the current configuration without pending changes. */
+  async function readCurrent(row: VmResource): Promise<ProxmoxVm | undefined> {
+    const running = row.running || (await readVm(row, 'status/current'))?.['status'] === 'running'
+    const config = await readVm(row, running ? 'config?current=1' : 'config')
+    return config && vmOf(row, running, config)
+  }
+
+  async function awaitTask(upid: string, options: TaskOptions): Promise<void> {
     const node = upid.split(':')[1] ?? ''
     const path = `/nodes/${node}/tasks/${encodeURIComponent(upid)}`
     const kind = upid.split(':')[5] ?? 'task'
@@ -212,7 +247,12 @@ export function proxmoxClient(
       const { status: state, exitstatus } = isRecord(status) ? status : {}
       if (state === 'stopped') {
         const outcome = typeof exitstatus === 'string' ? exitstatus : 'no result'
-        if (outcome === 'OK' || outcome.startsWith('WARNINGS')) return undefined
+        if (outcome === 'OK' || outcome.startsWith('WARNINGS')) {
+          if (options.warn === undefined || (outcome === 'OK' && kind !== 'qmdestroy')) return undefined
+          for (const warning of warningsOf(outcome, await readLogFrom(path, 0)))
+            options.warn(`${kind} ${upid.split(':')[6] ?? ''} on ${node}: ${warning}`)
+          return undefined
+        }
         throw new Problem({
           code: 'proxmox.task-failed',
           what: `Proxmox "${name}": ${kind} on ${node}: ${redactStart(outcome, 1_000)}${await logEnd(path, logOffset)}`,
@@ -237,12 +277,16 @@ export function proxmoxClient(
     return lines.map(({ t }) => (typeof t === 'string' && t !== 'no content' ? t : ''))
   }
 
-  /** The end of a failed task's log, as a suffix for its status. That often has only an exit code, and the log has the cause. */
-  async function logEnd(path: string, alreadyRead: number): Promise<string> {
+  async function readLogFrom(path: string, from: number): Promise<readonly string[]> {
     const lines: string[] = []
-    const from = Math.max(0, alreadyRead - LOG_LINES)
     for (let page = 0; page < MAX_LOG_PAGES && lines.length === page * LOG_LINES; page++)
       lines.push(...(await readLog(path, from + lines.length)))
+    return lines
+  }
+
+  /** The end of a failed task's log, as a suffix for its status. That often has only an exit code, and the log has the cause. */
+  async function logEnd(path: string, alreadyRead: number): Promise<string> {
+    const lines = await readLogFrom(path, Math.max(0, alreadyRead - LOG_LINES))
     const last = lines.filter((line) => line.trim() !== '' && !line.startsWith('TASK ')).slice(-FAILURE_LINES)
     return last.length === 0
       ? ''
@@ -265,9 +309,7 @@ export function proxmoxClient(
     },
     async findVm(vmid) {
       const row = (await listVms()).find((entry) => entry.vmid === vmid)
-      if (row === undefined) return undefined
-      const [status, config] = await Promise.all([readVm(row, 'status/current'), readVm(row, 'config')])
-      return status && config && vmOf(row, status['status'] === 'running', config)
+      return row && (await followVm(row, readWithStatus))
     },
     async vms(offline = []) {
       const queue = (await listVms()).slice(0, MAX_VMS)
@@ -276,10 +318,8 @@ export function proxmoxClient(
       const inspect = async (row: VmResource): Promise<void> => {
         if (![...offline, ...unread.values()].includes(row.node)) {
           try {
-            const running = row.running || (await readVm(row, 'status/current'))?.['status'] === 'running'
-            // For a running VM, read the current configuration without pending changes.
-            const config = await readVm(row, running ? 'config?current=1' : 'config')
-            if (config !== undefined) read.push(vmOf(row, running, config))
+            const vm = await followVm(row, readCurrent)
+            if (vm !== undefined) read.push(vm)
             return
           } catch (error) {
             // Continue only if the API node responded but could not reach the VM's node.
@@ -351,6 +391,13 @@ function vmOf(row: VmResource, running: boolean, config: Readonly<Record<string,
     ...(typeof lock === 'string' ? { lock } : {}),
     config,
   }
+}
+
+/** The warnings of a task that succeeded. If its log could not be read, its status still says that there were some. */
+function warningsOf(outcome: string, log: readonly string[]): readonly string[] {
+  const lines = log.filter((line) => WARNING_LINE.test(line)).slice(0, MAX_WARNINGS)
+  if (lines.length === 0 && outcome !== 'OK') return [`ended with "${outcome}". See the task's log in Proxmox`]
+  return lines.map((line) => redactStart(line.replace(WARNING_LINE, '').trim(), 300))
 }
 
 /** A login page, a redirect or a 404 comes from some other server. Reading it as "no VMs" would plan a new cluster. */

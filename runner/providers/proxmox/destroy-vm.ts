@@ -1,10 +1,12 @@
 import { Problem } from '../../../src/core/base/problem.ts'
-import { monotonicNow } from '../../../src/ports/clock.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { assertEtcdSurvivesRemoval } from '../../cluster/etcd-gate.ts'
+import type { ProxmoxVm } from './api.ts'
+import { ownedDisks } from './disk.ts'
 import { hasOwnerMark, ownedVm, unlockedVm, vmPath } from './owned-vm.ts'
 import { shutDown } from './power.ts'
+import { taskOptions } from './running-tasks.ts'
 import { proxmoxApi } from './connect.ts'
 
 const TIMEOUT_MS = 10 * 60_000
@@ -22,7 +24,6 @@ export const destroyVm: Action<'destroy-vm', Lan> = {
   },
   async apply(step, lan, context) {
     const api = proxmoxApi(lan, step.connection)
-    const options = () => ({ timeoutMs: context.deadline - monotonicNow(lan.clock), signal: context.signal })
     const found = await unlockedVm(api, step, lan.clock, context)
     if (found === undefined) return
     if (Number(found.config['protection'] ?? 0) === 1)
@@ -40,8 +41,19 @@ export const destroyVm: Action<'destroy-vm', Lan> = {
     if (vm !== undefined && hasOwnerMark(vm, step.mark)) {
       context.progress(`deleting VM ${step.vmid} and its disks`)
       // Not `destroy-unreferenced-disks`: it deletes every volume with this ID on every storage, even another site's.
-      await api.change('DELETE', vmPath(vm), { purge: 1 }, options())
+      const warnings: string[] = []
+      const options = { ...taskOptions(lan, context), warn: (text: string) => void warnings.push(text) }
+      await api.change('DELETE', vmPath(vm), { purge: 1 }, options)
+      // Proxmox deletes the VM even if its storage is offline, so there is nothing left to retry.
+      if (warnings.length > 0) for (const text of [...warnings, leftoverVolumes(vm)]) context.warn?.(text)
     }
     lan.keys.forgetHostKey(step.machine)
+    lan.keys.recordPreviousSize(step.machine, undefined)
   },
+}
+
+function leftoverVolumes(vm: ProxmoxVm): string {
+  const storages = new Set(ownedDisks(vm).map(({ volume }) => volume.replace(/:.*/, '')))
+  const lists = [...storages].map((storage) => `\`pvesm list ${storage} --vmid ${vm.vmid}\``).join(' and ')
+  return `VM ${vm.vmid} may have left volumes, which keep their data and can block a new VM with this ID. As root on ${vm.node}, find them with ${lists || '`pvesm list`'}, and delete them with \`pvesm free\``
 }

@@ -4,8 +4,6 @@ import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 
-/** Poll interval for a locked VM. */
-
 /** Identifies the VM of a step. */
 export interface VmName {
   readonly machine: string

@@ -1,8 +1,6 @@
 import { Problem } from '../../../src/core/base/problem.ts'
 import { isRecord } from '../../../src/core/base/records.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import { monotonicNow } from '../../../src/ports/clock.ts'
-import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import { awaitKubelet } from '../../host/kubelet-alive.ts'
 import { tryScript } from '../../host/run-script.ts'
@@ -13,7 +11,9 @@ import { REBOOTED_WITHIN_MS, rebootGate } from '../../host/reboot-gate.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import { bootDisk, coresOf, memoryMiB } from './disk.ts'
 import { missingVm, ownedVm, existingVm, vmPath } from './owned-vm.ts'
-import { powerOn, shutDown } from './power.ts'
+import { shutDown } from './power.ts'
+import { recordSize, startOrRestore } from './previous-size.ts'
+import { taskOptions } from './running-tasks.ts'
 import { proxmoxApi } from './connect.ts'
 import { shellScript } from '../../host/shell-script.ts'
 
@@ -21,9 +21,6 @@ import { shellScript } from '../../host/shell-script.ts'
 const TIMEOUT_MS = 15 * 60_000 + 2 * REBOOTED_WITHIN_MS
 /** Time for the guest to shut down before it is powered off. */
 const SHUTDOWN_S = 180
-/** A start that fails for a temporary reason is repeated before the resize is undone. */
-const START_ATTEMPTS = 3
-const START_RETRY_MS = 5_000
 /** Allows for a file system of several terabytes. */
 const GROW_TIMEOUT_MS = 5 * 60_000
 
@@ -36,12 +33,16 @@ export const resizeVm: Action<'resize-vm', Lan> = {
     const vm = await ownedVm(api, step)
     if (vm === undefined) throw missingVm(step)
     if (!hasSize(vm, step) || (bootDisk(vm)?.sizeGiB ?? 0) < step.diskGiB) return 'needed'
-    return step.restart && (!vm.running || (await outdatedConfig(api, vm, step)) !== undefined) ? 'needed' : 'done'
+    if (!step.restart) return 'done'
+    if (!vm.running || (await outdatedConfig(api, vm, step)) !== undefined) return 'needed'
+    // The VM may have started after its attempt had ended. A later failure to start is not this resize's fault.
+    lan.keys.recordPreviousSize(step.machine, undefined)
+    return 'done'
   },
   async apply(step, lan, context) {
     const api = proxmoxApi(lan, step.connection)
     const vm = await existingVm(api, step, lan.clock, context)
-    const options = () => ({ timeoutMs: context.deadline - monotonicNow(lan.clock), signal: context.signal })
+    const options = () => taskOptions(lan, context)
     // Check quorum before any change, so that a failed check leaves no pending resize.
     const restarts = step.restart && (await outdatedConfig(api, vm, step)) !== undefined
     const awaitEtcdHealthy = restarts ? await rebootGate(step.machine, lan, context) : undefined
@@ -65,82 +66,21 @@ export const resizeVm: Action<'resize-vm', Lan> = {
     const previous = restarts ? await outdatedConfig(api, vm, step) : undefined
     if (previous !== undefined) {
       context.progress(`restarting VM ${step.vmid}: CPU and memory changes need a restart`)
+      recordSize(step, previous, lan)
       // Not `status/reboot`: it never forces a stop, and a guest that shuts down after its timeout stays off.
       await shutDown(api, vm, SHUTDOWN_S, lan, context)
-      await startOrRestore(api, { ...vm, config: previous }, step, lan, context)
+      await startOrRestore(api, step, lan, context)
       await awaitEtcdHealthy?.()
       await awaitKubelet(step.machine, lan, context, REBOOTED_WITHIN_MS)
     } else if (step.restart && !vm.running) {
       // An earlier attempt ended between shutdown and start. Starting cannot cost quorum, so the gate comes after it.
-      await powerOn(api, vm, lan, context)
+      await startOrRestore(api, step, lan, context)
       await (
         await rebootGate(step.machine, lan, context)
       )?.()
       await awaitKubelet(step.machine, lan, context, REBOOTED_WITHIN_MS)
     } else if (grows && vm.running) await growFileSystem(step, lan, context)
   },
-}
-
-/**
- * Starts a VM with its new size. If it does not start, the size that it ran with is restored, so that the node comes back.
- * @param before - The VM with the configuration that it last ran with.
- * @throws Problem `proxmox.resize-undone`, or `proxmox.vm-off` if it does not start with that size either.
- */
-async function startOrRestore(
-  api: ProxmoxApi,
-  before: ProxmoxVm,
-  { machine, vmid }: Step<'resize-vm'>,
-  lan: Lan,
-  context: ActionContext,
-): Promise<void> {
-  const failure = await tryStart(api, before, lan, context)
-  if (failure === undefined) return
-  context.progress(`VM ${vmid} did not start, restoring its previous size`)
-  const { cores = 1, sockets = 1, memory = memoryMiB(before), vcpus } = before.config
-  await api.change(
-    'POST',
-    `${vmPath(before)}/config`,
-    { cores, sockets, memory, ...(vcpus === undefined ? {} : { vcpus }) },
-    { timeoutMs: context.deadline - monotonicNow(lan.clock), signal: context.signal },
-  )
-  const again = await tryStart(api, before, lan, context)
-  if (again !== undefined)
-    throw new Problem({
-      code: 'proxmox.vm-off',
-      what: `VM ${vmid} is off: it starts with neither its new nor its previous size. ${again}`,
-      where: machine,
-      remedy: `Fix the cause on ${before.node}.`,
-      next: 'apply',
-      retry: 'later',
-    })
-  throw new Problem({
-    code: 'proxmox.resize-undone',
-    what: `VM ${vmid} did not start with its new size, and runs with its previous size again. ${failure}`,
-    where: machine,
-    remedy: `Reduce \`cores\` or \`memory\` of ${machine} in the spec, or make room on ${before.node}.`,
-    next: 'apply',
-    retry: 'later',
-  })
-}
-
-/** Returns why the VM is off, or `undefined` if it runs. */
-async function tryStart(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: ActionContext): Promise<string | undefined> {
-  let attempts = 0
-  const { signal, deadline } = context
-  return await waitFor(
-    lan.clock,
-    { signal, deadline, intervalMs: START_RETRY_MS, orElse: (reason) => reason },
-    async () => {
-      const problem = await powerOn(api, vm, lan, context).catch((error: unknown) => {
-        if (error instanceof Problem) return error
-        throw error
-      })
-      // A request may take effect although its response is lost, and an HA request may succeed without effect.
-      if ((await api.findVm(vm.vmid))?.running === true) return undefined
-      const reason = problem?.what ?? 'Proxmox gave no reason.'
-      return problem?.retry === 'now' && ++attempts < START_ATTEMPTS ? pending(reason) : reason
-    },
-  )
 }
 
 /** @throws Problem `host.disk`. A retry does not help: the disk has its new size, so the step counts as done. */

@@ -1,5 +1,18 @@
 import { isRecord } from '../../../src/core/base/records.ts'
-import type { ProxmoxApi } from './api.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
+import type { ActionContext } from '../../executor/action.ts'
+import type { Lan } from '../../lan/lan.ts'
+import type { ProxmoxApi, TaskOptions } from './api.ts'
+
+/** Waits for a task until the step's deadline, and passes on its progress and warnings. */
+export function taskOptions(lan: Lan, context: ActionContext): TaskOptions {
+  return {
+    timeoutMs: context.deadline - monotonicNow(lan.clock),
+    signal: context.signal,
+    progress: (text) => context.progress(text),
+    warn: context.warn,
+  }
+}
 
 /**
  * True if a matching task is running on a node. Queries the node, because the cluster-wide list hides a token's own

@@ -2,7 +2,7 @@ import { Problem } from '../../../src/core/base/problem.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { missingVm, ownedVm, existingVm } from './owned-vm.ts'
-import { powerOn } from './power.ts'
+import { startOrRestore } from './previous-size.ts'
 import { proxmoxApi } from './connect.ts'
 
 /** Proxmox allows one second per GiB of memory, or four with PCI passthrough, which pins all memory. */
@@ -20,7 +20,8 @@ export const startVm: Action<'start-vm', Lan> = {
     const vm = await existingVm(api, step, lan.clock, context)
     if (vm.running) return
     if (lan.keys.hostKey(step.machine) === undefined) await assertAddressFree(step.machine, lan)
-    await powerOn(api, vm, lan, context)
+    // After an interrupted resize, a new plan has only this step, because the stopped VM has its new size.
+    await startOrRestore(api, step, lan, context)
   },
 }
 

@@ -28,7 +28,15 @@ export interface ExecutionResult {
 export async function executePlan<Lan>(execution: Execution<Lan>): Promise<ExecutionResult> {
   const { plan, runner, emit, signal } = execution
   emit({ kind: 'started', runner, steps: plan.steps.length })
-  const outcome = await runPlan({ ...execution, plan: drainingAfterInstalls(plan) })
+  const warnings: string[] = []
+  const outcome = await runPlan({
+    ...execution,
+    plan: drainingAfterInstalls(plan),
+    emit(event) {
+      if (event.kind === 'step-progress' && event.warning) warnings.push(`${event.step}: ${event.text}`)
+      emit(event)
+    },
+  })
   execution.abandoned?.throwIfAborted()
   // Report an emergency stop or maintenance as such, so that it does not look like a cancellation.
   const reason: unknown = isProblem(signal.reason, 'runner.emergency-stop')
@@ -36,7 +44,7 @@ export async function executePlan<Lan>(execution: Execution<Lan>): Promise<Execu
     : execution.maintenance?.begun.reason
   if (outcome.outcome !== 'succeeded' && reason instanceof Problem) emit({ kind: 'refused', problem: reason.toJSON() })
   const facts = await execution.refreshFacts()
-  const notes = outcome.outcome === 'succeeded' ? execution.notes(facts) : []
+  const notes = outcome.outcome === 'succeeded' ? [...warnings, ...execution.notes(facts)] : []
   emit({ kind: 'finished', outcome: outcome.outcome, facts, notes })
   return { outcome, facts, notes }
 }

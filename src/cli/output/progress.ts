@@ -89,6 +89,7 @@ export function progress(plan: Pick<Plan, 'cluster' | 'steps'>, screen: Screen):
           running.set(event.step, { since: Date.parse(event.at) })
           return draw([])
         case 'step-progress': {
+          if (event.warning) return draw([`⚠ ${event.step}: ${visible(event.text)}`])
           const since = running.get(event.step)?.since ?? Date.parse(event.at)
           running.set(event.step, { since, text: event.text })
           return draw([])

@@ -15,7 +15,13 @@ export type RunEvent = { readonly seq: number; readonly at: Instant } & (
   | { readonly kind: 'started'; readonly runner: string; readonly steps: number }
   | { readonly kind: 'step-started'; readonly step: StepId }
   /** A status line for a running step, e.g. `booted, waiting for cloud-init`. */
-  | { readonly kind: 'step-progress'; readonly step: StepId; readonly text: string }
+  | {
+      readonly kind: 'step-progress'
+      readonly step: StepId
+      readonly text: string
+      /** Never sent to the app, which gets warnings in the run log and in the notes of `finished`. */
+      readonly warning?: true
+    }
   | {
       readonly kind: 'step-done'
       readonly step: StepId

@@ -321,6 +321,7 @@ async function memoryKeys(site: Awaited<ReturnType<typeof newSshKey>>): Promise<
   const deployKey = await newSshKey('home')
   const ageKey = await newAgeKey()
   const hostKeys = new Map<string, string>()
+  const sizes = new Map<string, ReturnType<LanKeys['previousSize']>>()
   const artifacts: Record<string, string> = {}
   let kubeconfig: string | undefined
   let token: string | undefined
@@ -348,6 +349,8 @@ async function memoryKeys(site: Awaited<ReturnType<typeof newSshKey>>): Promise<
     recordHostKey: (machine, publicKey) => void hostKeys.set(machine, publicKey),
     forgetHostKey: (machine) => void hostKeys.delete(machine),
     hostKeyFile: (machine) => machine,
+    previousSize: (machine) => sizes.get(machine),
+    recordPreviousSize: (machine, size) => void sizes.set(machine, size),
     kubeconfig: () => kubeconfig,
     recordKubeconfig: (text) => void (kubeconfig = text),
     importRecord: () => undefined,

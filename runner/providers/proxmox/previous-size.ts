@@ -1,0 +1,110 @@
+import { Problem } from '../../../src/core/base/problem.ts'
+import { pending, waitFor } from '../../clients/wait-for.ts'
+import type { ActionContext } from '../../executor/action.ts'
+import type { Lan } from '../../lan/lan.ts'
+import type { VmSize } from '../../state/keys.ts'
+import type { ProxmoxApi, ProxmoxVm } from './api.ts'
+import { coresOf, memoryMiB } from './disk.ts'
+import { existingVm, vmPath, type VmName } from './owned-vm.ts'
+import { powerOn } from './power.ts'
+import { taskOptions } from './running-tasks.ts'
+
+/** A start that fails for a temporary reason is repeated before the resize is undone. */
+const START_ATTEMPTS = 3
+const START_RETRY_MS = 5_000
+
+/**
+ * Records the size that a VM runs with. Proxmox forgets it when the VM stops, and the start may be left to another attempt
+ * or another run.
+ */
+export function recordSize({ machine, vmid }: VmName, config: ProxmoxVm['config'], lan: Lan): void {
+  const { cores = 1, sockets = 1, vcpus } = config
+  const size = { vmid, cores: Number(cores), sockets: Number(sockets), memory: memoryMiB({ config }) }
+  lan.keys.recordPreviousSize(machine, { ...size, vcpus: vcpus === undefined ? undefined : Number(vcpus) })
+}
+
+/**
+ * Starts a VM. If it was stopped for a resize and does not start, the size that it ran with is restored, so that the node
+ * comes back.
+ * @throws Problem `proxmox.resize-undone`, or `proxmox.vm-off` if it does not start with that size either.
+ */
+export async function startOrRestore(api: ProxmoxApi, name: VmName, lan: Lan, context: ActionContext): Promise<void> {
+  const { machine, vmid } = name
+  const previous = lan.keys.previousSize(machine)
+  const vm = await existingVm(api, name, lan.clock, context)
+  if (previous?.vmid !== vmid || hasSize(vm, previous)) await powerOn(api, vm, lan, context)
+  else {
+    const failure = await tryStart(api, name, lan, context)
+    if (failure !== undefined) await restore(api, name, previous, failure, lan, context)
+  }
+  if (previous !== undefined && (await api.findVm(vmid))?.running === true)
+    lan.keys.recordPreviousSize(machine, undefined)
+}
+
+async function restore(
+  api: ProxmoxApi,
+  name: VmName,
+  { vmid, ...size }: VmSize,
+  failure: string,
+  lan: Lan,
+  context: ActionContext,
+): Promise<void> {
+  const { machine } = name
+  // The HA manager moves a VM that does not start, and may have started it elsewhere by now.
+  const stopped = await existingVm(api, name, lan.clock, context)
+  if (stopped.running) return
+  context.progress(`VM ${vmid} did not start, restoring its previous size`)
+  await api.change('POST', `${vmPath(stopped)}/config`, size, taskOptions(lan, context))
+  const again = await tryStart(api, name, lan, context)
+  const { node, haState } = await existingVm(api, name, lan.clock, context)
+  const reduce = `Reduce \`cores\` or \`memory\` of ${machine} in the spec, or make room on ${node}.`
+  if (again === undefined) {
+    lan.keys.recordPreviousSize(machine, undefined)
+    throw new Problem({
+      code: 'proxmox.resize-undone',
+      what: `VM ${vmid} did not start with its new size, and runs with its previous size again. ${failure}`,
+      where: machine,
+      remedy: reduce,
+      next: 'apply',
+      retry: 'later',
+    })
+  }
+  const off = { code: 'proxmox.vm-off', where: machine, next: 'apply', retry: 'later' } as const
+  // Clearing that state needs Sys.Console on /, which the token does not have.
+  if (haState === 'error')
+    throw new Problem({
+      ...off,
+      what: `VM ${vmid} is off on ${node}. It did not start with its new size and has its previous size again, but the HA manager has given up on it`,
+      remedy: `As root on ${node}, run \`ha-manager set vm:${vmid} --state disabled\`, and once \`ha-manager status\` shows that, \`ha-manager set vm:${vmid} --state started\`. ${reduce}`,
+    })
+  throw new Problem({
+    ...off,
+    what: `VM ${vmid} is off: it starts with neither its new nor its previous size. ${again}`,
+    remedy: `Fix the cause on ${node}.`,
+  })
+}
+
+/** Starts the VM on whichever node has it. Returns why it is off, or `undefined` if it runs. */
+async function tryStart(api: ProxmoxApi, name: VmName, lan: Lan, context: ActionContext): Promise<string | undefined> {
+  let attempts = 0
+  const { signal, deadline } = context
+  return await waitFor(
+    lan.clock,
+    { signal, deadline, intervalMs: START_RETRY_MS, orElse: (reason) => reason },
+    async () => {
+      const vm = await existingVm(api, name, lan.clock, context)
+      const problem = await powerOn(api, vm, lan, context).catch((error: unknown) => {
+        if (error instanceof Problem && !signal.aborted) return error
+        throw error
+      })
+      // A request may take effect although its response is lost, and an HA request may succeed without effect.
+      if ((await api.findVm(vm.vmid))?.running === true) return undefined
+      const reason = problem?.what ?? 'Proxmox gave no reason.'
+      return problem?.retry === 'now' && ++attempts < START_ATTEMPTS ? pending(reason) : reason
+    },
+  )
+}
+
+function hasSize(vm: ProxmoxVm, { cores, sockets, memory }: VmSize): boolean {
+  return coresOf(vm) === cores * sockets && memoryMiB(vm) === memory
+}
