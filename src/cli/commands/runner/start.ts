@@ -6,7 +6,7 @@ import { type RunnerConfig, startRunner } from '../../../../runner/index.ts'
 
 export const runnerStart: CommandSpec<unknown> = {
   details:
-    'Makes outbound connections only. On SIGTERM or Ctrl-C, it lets running steps finish and exits. While a file named `stop` exists in the state directory, it starts no new work.',
+    'Makes outbound connections only. On SIGTERM or Ctrl-C, it interrupts the running steps and exits, and their job resumes at the next start. While a file named `stop` exists in the state directory, it starts no new work.',
   output: 'the log, one JSON document per line (also the default without a terminal)',
   exits: { 0: 'stopped by a signal', 1: 'not enrolled, already running, or runner.yaml is invalid' },
   async run({ globals, terminal }) {
