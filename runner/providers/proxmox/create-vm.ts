@@ -1,17 +1,17 @@
 import { Problem } from '../../../src/core/base/problem.ts'
 import { leftoverRemoval } from '../../../src/core/providers/proxmox/leftover.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { ProxmoxApiError } from './client.ts'
-import { snippetRemoval, sshKeysValue } from './cloud-init.ts'
-import { bootDisk, hasCloudInitDrive } from './disk.ts'
-import { isCreatingVm, isTaskRunning } from './running-tasks.ts'
+import { snippetRemoval } from './cloud-init.ts'
+import { bootDisk } from './disk.ts'
+import { isCreatingVm, isTaskRunning, taskOptions } from './running-tasks.ts'
 import { isBeingCreated, ownedVm, unlockedVm, vmPath } from './owned-vm.ts'
 import { proxmoxApi } from './connect.ts'
+import { firstBootChange, settings } from './first-boot-config.ts'
 import { tagList } from './tag-vm.ts'
 
 /** Allows for a full clone onto a slow disk. An import from an image takes about a minute. */
@@ -20,8 +20,11 @@ const TIMEOUT_MS = 20 * 60_000
 export const createVm: Action<'create-vm', Lan> = {
   timeoutMs: TIMEOUT_MS,
   async check(step, lan) {
-    const vm = await ownedVm(proxmoxApi(lan, step.connection), step)
-    return vm !== undefined && isComplete(vm, step) ? 'done' : 'needed'
+    const api = proxmoxApi(lan, step.connection)
+    const vm = await ownedVm(api, step)
+    if (vm === undefined || vm.lock === 'create' || vm.lock === 'clone') return 'needed'
+    if ((bootDisk(vm)?.sizeGiB ?? 0) < step.diskGiB) return 'needed'
+    return (await firstBootChange(api, vm, step, lan)) === undefined ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
     const api = proxmoxApi(lan, step.connection)
@@ -30,6 +33,7 @@ export const createVm: Action<'create-vm', Lan> = {
     if (vm === undefined) {
       // A new VM gets a new host key.
       lan.keys.forgetHostKey(step.machine)
+      lan.keys.recordPreviousSize(step.machine, undefined)
       context.progress(`creating VM ${step.vmid} on ${step.node}`)
       await create(api, step, lan, context).catch(async (error: unknown) => {
         // A task that fails cleans up after itself. One that is killed does not.
@@ -49,10 +53,11 @@ export const createVm: Action<'create-vm', Lan> = {
     }
     // Before the changes that `check` looks for, so that an interrupted run still sets them.
     await setTags(api, vm, lan, context)
-    if (!isConfigured(vm, step)) {
+    const change = await firstBootChange(api, vm, step, lan)
+    if (change !== undefined) {
       if (snippetRemoval(vm) !== undefined)
         context.progress(`removing cicustom snippets from VM ${step.vmid}: they replace the generated cloud-init data`)
-      await api.change('POST', `${vmPath(vm)}/config`, await cloneConfig(vm, step, lan), taskOptions(lan, context))
+      await api.change('POST', `${vmPath(vm)}/config`, change, taskOptions(lan, context))
     }
     const disk = bootDisk(vm)
     if (disk !== undefined && disk.sizeGiB < step.diskGiB)
@@ -184,120 +189,5 @@ async function setTags(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: Action
   } catch (error) {
     if (!(error instanceof ProxmoxApiError) || error.status !== 403) throw error
     context.progress(`could not tag VM ${vm.vmid}; see the datacenter option user-tag-access. ${error.what}`)
-  }
-}
-
-/** The single configuration change that turns a clone into the step's machine. */
-async function cloneConfig(vm: ProxmoxVm, step: Step<'create-vm'>, lan: Lan): Promise<Record<string, unknown>> {
-  const snippets = snippetRemoval(vm)
-  // The template's `vcpus` would hide cores from the guest, and QEMU does not start if it exceeds them.
-  const removed = [snippets?.delete ?? [], vm.config['vcpus'] === undefined ? [] : 'vcpus'].flat()
-  return {
-    ...(await settings(step, lan)),
-    net0: networkDevice(step, String(vm.config['net0'])),
-    ...snippets,
-    ...(removed.length === 0 ? {} : { delete: removed.join(',') }),
-    ...(hasCloudInitDrive(vm) ? {} : { [cloudInitKey(vm, step)]: `${step.storage}:cloudinit` }),
-    onboot: 1,
-  }
-}
-
-/**
- * The slot for the cloud-init drive. On q35 machines IDE is AHCI, which many cloud images have not initialized when
- * cloud-init searches for the drive.
- * @see https://github.com/Telmate/terraform-provider-proxmox/issues/973
- */
-function cloudInitKey({ config }: ProxmoxVm, step: Step<'create-vm'>): 'ide2' | 'scsi1' {
-  const isQ35 = step.passthrough !== undefined || /q35/.test(String(config['machine'])) || config['bios'] === 'ovmf'
-  return isQ35 && config['scsi1'] === undefined ? 'scsi1' : 'ide2'
-}
-
-/** Settings shared by imported and cloned VMs: size, network and cloud-init. */
-async function settings(step: Step<'create-vm'>, lan: Lan): Promise<Record<string, unknown>> {
-  return {
-    cores: step.cores,
-    sockets: 1,
-    memory: step.memoryMiB,
-    balloon: 0,
-    cpu: step.cpuType,
-    ...(step.numa === true ? { numa: 1 } : {}),
-    ...devices(step),
-    // Some cloud kernels hang without a serial port.
-    serial0: 'socket',
-    vga: 'std',
-    agent: 'enabled=1',
-    net0: networkDevice(step),
-    ipconfig0: addressConfig(step),
-    ...(step.nameservers.length === 0 ? {} : { nameserver: step.nameservers.join(' ') }),
-    ...(step.searchDomain === undefined ? {} : { searchdomain: step.searchDomain }),
-    ciuser: step.user,
-    sshkeys: sshKeysValue(step, (await lan.keys.site()).publicKey),
-    // An upgrade at first boot would hold apt's lock for minutes.
-    ciupgrade: 0,
-  }
-}
-
-/** Options of a template's network device that the step decides. A model's name holds the MAC address. */
-const REPLACED_OPTION =
-  /^(?:model|macaddr|bridge|tag|trunks|link_down|virtio|e1000[\w-]*|rtl8139|vmxnet3|i8255\w+|ne2k_\w+|pcnet)(?:=|$)/
-
-/** @param inherited - A clone's `net0`. Its other options, such as `mtu`, `firewall` and `queues`, stay unless the step sets them. */
-function networkDevice({ mac, bridge, vlan, mtu, firewall }: Step<'create-vm'>, inherited = ''): string {
-  const own = Object.entries({
-    bridge,
-    tag: vlan,
-    mtu,
-    firewall: firewall === undefined ? undefined : Number(firewall),
-  }).filter(([, value]) => value !== undefined)
-  const kept = inherited
-    .split(',')
-    .filter((option) => option.includes('=') && !REPLACED_OPTION.test(option))
-    .filter((option) => !own.some(([name]) => option.startsWith(`${name}=`)))
-  return [mac === undefined ? 'virtio' : `virtio=${mac}`, ...own.map((pair) => pair.join('=')), ...kept].join(',')
-}
-
-/** Passes devices through as PCI Express, which requires the q35 machine type. */
-function devices({ passthrough }: Step<'create-vm'>): Record<string, unknown> {
-  if (passthrough === undefined) return {}
-  const entries = passthrough.map((mapping, at) => [`hostpci${at}`, `mapping=${mapping},pcie=1`])
-  return { machine: 'q35', ...Object.fromEntries(entries) }
-}
-
-function addressConfig({ address, gateway }: Step<'create-vm'>): string {
-  return `ip=${address},gw=${gateway}`
-}
-
-/**
- * A clone has the template's settings until one request replaces them all. A running VM counts as configured, because
- * new settings would need a restart.
- */
-function isConfigured(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
-  const { config, running } = vm
-  const has = (key: string, word: string): boolean => {
-    const value = config[key]
-    return typeof value === 'string' && value.split(',').includes(word)
-  }
-  const networkMatches =
-    addressConfig(step)
-      .split(',')
-      .every((word) => has('ipconfig0', word)) &&
-    has('net0', `bridge=${step.bridge}`) &&
-    (step.mtu === undefined || has('net0', `mtu=${step.mtu}`)) &&
-    (step.firewall === undefined || has('net0', 'firewall=1') === step.firewall) &&
-    (step.mac === undefined || String(config['net0']).toUpperCase().includes(step.mac)) &&
-    (step.vlan === undefined ? !/,tag=/.test(String(config['net0'])) : has('net0', `tag=${step.vlan}`))
-  return running || (networkMatches && config['ciuser'] === step.user && snippetRemoval(vm) === undefined)
-}
-
-function isComplete(vm: ProxmoxVm, step: Step<'create-vm'>): boolean {
-  if (isBeingCreated(vm) || vm.lock === 'create' || vm.lock === 'clone') return false
-  return isConfigured(vm, step) && (bootDisk(vm)?.sizeGiB ?? 0) >= step.diskGiB
-}
-
-function taskOptions(lan: Lan, context: ActionContext): Parameters<ProxmoxApi['change']>[3] {
-  return {
-    timeoutMs: context.deadline - monotonicNow(lan.clock),
-    signal: context.signal,
-    progress: (text) => context.progress(text),
   }
 }
