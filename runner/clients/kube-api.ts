@@ -31,6 +31,13 @@ export interface DryRunResponse {
 /** @throws Problem if the API server cannot be reached. */
 export type DryRunClient = (request: DryRunRequest, signal: AbortSignal) => Promise<DryRunResponse>
 
+/** Why the API server does not evict a Pod now. */
+export interface EvictionRefusal {
+  /** `other` is a request to try again later, from an admission webhook or an overloaded server. */
+  readonly cause: 'budget' | 'several-budgets' | 'namespace-terminating' | 'other'
+  readonly message: string
+}
+
 /** The parts of the Kubernetes API that Slipway uses. Every change carries Slipway's field manager. */
 export interface KubeApi {
   version(): Promise<string>
@@ -60,8 +67,8 @@ export interface KubeApi {
   create(object: KubeObject): Promise<void>
   /** Deletes an object. A missing object is not an error. Fails with 409 if the object has another `uid`. */
   delete(ref: ObjectRef, preconditions?: { readonly uid: string }): Promise<void>
-  /** Evicts a Pod. Returns `budget` if a PodDisruptionBudget currently forbids it. */
-  evict(namespace: string, pod: string): Promise<'evicted' | 'gone' | 'budget'>
+  /** Evicts a Pod. A refusal that concerns this Pod is a result, and any other failure is thrown. */
+  evict(namespace: string, pod: string): Promise<'evicted' | 'gone' | EvictionRefusal>
   /** A client that can only send dry runs. It caches API discovery, so use one for each set of objects. */
   dryRuns(): DryRunClient
   close(): Promise<void>

@@ -7,7 +7,7 @@ import { Problem } from '../../src/core/base/problem.ts'
 import { listAt, textAt } from '../../src/core/base/records.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Dial } from './https-agent.ts'
-import { FIELD_MANAGER, type KubeApi, type ObjectRef } from './kube-api.ts'
+import { type EvictionRefusal, FIELD_MANAGER, type KubeApi, type ObjectRef } from './kube-api.ts'
 import { dryRunClient } from './kube-dry-run.ts'
 import { JsonObjectApi } from './kube-objects.ts'
 import { hasStatus, type KubeAccess, KubeApiError, kubeTransport } from './kube-transport.ts'
@@ -169,14 +169,27 @@ export function kubeClientFor(access: KubeAccess, dial: Dial, clock: Clock): Kub
         return 'evicted'
       } catch (error) {
         if (hasStatus(error, 404)) return 'gone'
-        if (hasStatus(error, 429)) return 'budget'
-        throw error
+        const refusal = evictionRefusal(error)
+        if (refusal === undefined) throw error
+        return refusal
       }
     },
     dryRuns: () => dryRunClient(access.server, transport),
     close: () => transport.close(),
   }
   return api
+}
+
+/** @see kubernetes/kubernetes, pkg/registry/core/pod/storage/eviction.go, and the NamespaceLifecycle admission plugin */
+function evictionRefusal(error: unknown): EvictionRefusal | undefined {
+  if (!(error instanceof KubeApiError)) return undefined
+  const { status, what: message } = error
+  if (status === 403 && message.includes('because it is being terminated'))
+    return { cause: 'namespace-terminating', message }
+  if (status === 500 && message.includes('more than one PodDisruptionBudget'))
+    return { cause: 'several-budgets', message }
+  if (status !== 429) return undefined
+  return { cause: message.includes("the pod's disruption budget") ? 'budget' : 'other', message }
 }
 
 /** A new object each time, because the library writes the default namespace into it. */

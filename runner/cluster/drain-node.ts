@@ -1,4 +1,3 @@
-import { count } from '../../src/core/base/count.ts'
 import { isRecord } from '../../src/core/base/records.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
 import { isUnreachable, toleratesTaint } from '../../src/core/health/nodes.ts'
@@ -7,6 +6,7 @@ import type { Action } from '../executor/action.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import type { Lan } from '../lan/lan.ts'
 import { admitNewMachines } from '../host/firewall/admit.ts'
+import { type Blocker, describeWait, drainProblem, evictPods, nameOf } from './drain-blockers.ts'
 import { DRAINED_ANNOTATION } from './node-mark.ts'
 import { rebootGate } from '../host/reboot-gate.ts'
 import { awaitHealthyVolumes } from './volume-gate.ts'
@@ -39,34 +39,24 @@ export const drainNode: Action<'drain-node', Lan> = {
         spec: { unschedulable: true },
       })
     const initialPods = new Set((await evictablePods(kube, node)).map(uidOf))
-    await waitFor(lan.clock, { ...context, withinMs: step.timeoutSeconds * 1_000 }, async () => {
+    const evictRemaining = async (): Promise<readonly Blocker[]> => {
       const now = await kube.get(ref)
-      if (now === undefined) return undefined
+      if (now === undefined) return []
       // A pod that tolerates the cordon may come straight back, so each is evicted only once.
       const pods = (await evictablePods(kube, now)).filter(
         (pod) => !toleratesCordon(pod) || initialPods.has(uidOf(pod)),
       )
       assertNoUnmanagedPods(now, pods)
-      if (pods.length === 0) return undefined
-      const blocked: string[] = []
-      for (const pod of pods) {
-        const outcome = await kube.evict(pod.metadata.namespace ?? 'default', pod.metadata.name)
-        if (outcome === 'budget') blocked.push(nameOf(pod))
-      }
-      const reason =
-        blocked.length === 0
-          ? `evicting ${count(pods.length, 'pod')}`
-          : `waiting for the PodDisruptionBudget of ${blocked.slice(0, 5).join(', ')}`
-      const remaining = blocked.length > 0 ? blocked : pods.map(nameOf)
-      return pending(reason, {
-        code: 'kube.drain-blocked',
-        what: `${step.node} could not be drained within ${step.timeoutSeconds} s: ${remaining.slice(0, 10).join(', ')}`,
-        where: step.node,
-        remedy:
-          'Find the PodDisruptionBudget that blocks the eviction (`kubectl get pdb -A`). The node stays cordoned until the run continues.',
-        next: 'apply',
-      })
+      return await evictPods(kube, pods, lan.clock.now())
+    }
+    const options = { ...context, withinMs: step.timeoutSeconds * 1_000, orElse: evictRemaining }
+    const blockers = await waitFor(lan.clock, options, async () => {
+      const remaining = await evictRemaining()
+      // Overlapping budgets do not resolve themselves, so `kubectl drain` does not wait for them either.
+      const isOver = remaining.every(({ cause }) => cause === 'several-budgets')
+      return isOver ? remaining : pending(describeWait(remaining))
     })
+    if (blockers.length > 0) throw await drainProblem(kube, step.node, blockers)
   },
 }
 
@@ -111,10 +101,6 @@ export function isCordoned(node: KubeObject): boolean {
 /** True if the pod tolerates a cordon, and so may be scheduled back onto the node that it was evicted from. */
 function toleratesCordon(pod: KubeObject): boolean {
   return toleratesTaint(pod, 'node.kubernetes.io/unschedulable')
-}
-
-function nameOf({ metadata }: KubeObject): string {
-  return `${metadata.namespace ?? 'default'}/${metadata.name}`
 }
 
 function uidOf({ metadata }: KubeObject): string {

@@ -56,11 +56,11 @@ export async function spreadDns(lan: ClusterLan, context: ActionContext): Promis
       const move = await dnsMove(kube)
       if (move === undefined) return undefined
       if (!move.isPossible) return pending('waiting for a second node for CoreDNS')
-      const isRefused = (await kube.evict(NAMESPACE, move.pod)) === 'budget'
+      const result = await kube.evict(NAMESPACE, move.pod)
       return context.progress(
-        isRefused
-          ? `a PodDisruptionBudget keeps the CoreDNS pods on ${move.from}`
-          : `moving a CoreDNS pod off ${move.from}`,
+        typeof result === 'string'
+          ? `moving a CoreDNS pod off ${move.from}`
+          : `the CoreDNS pods stay on ${move.from}: ${result.message}`,
       )
     },
   )

@@ -372,26 +372,46 @@ export class KubeApi {
 
   /**
    * The eviction subresource of a pod.
-   * @throws {@link StatusError} 429 when a PodDisruptionBudget allows no further disruption.
+   * @throws {@link StatusError} 403 in a namespace that is being deleted, 500 when several PodDisruptionBudgets select
+   * the pod, and 429 when its budget allows no further disruption.
+   * @see kubernetes/kubernetes, pkg/registry/core/pod/storage/eviction.go
    */
   evict(namespace: string, name: string, options: DeleteOptions): void {
     const pods = this.kind('v1', 'Pod')
+    // An eviction is a create request, so admission rejects it before the pod is read.
+    this.#requireNamespace(pods, { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name, namespace } })
     const pod = this.get(pods, namespace, name)
-    if (pod.metadata.deletionTimestamp === undefined)
-      for (const budget of this.store.list({ group: 'policy', plural: 'poddisruptionbudgets' }, namespace)) {
-        if (!matchesSelector(at(budget, 'spec', 'selector'), pod.metadata.labels ?? {})) continue
-        const state = budgetState(budget, this.store.list(pods, namespace))
-        if (state.allowed <= 0 && isReady(pod))
-          throw tooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", {
-            causes: [
-              {
-                reason: 'DisruptionBudget',
-                message: `The disruption budget ${budget.metadata.name} needs ${state.desired} healthy pods and has ${state.healthy} currently`,
-              },
-            ],
-          })
-      }
+    const ignoresBudgets =
+      pod.metadata.deletionTimestamp !== undefined ||
+      ['Pending', 'Succeeded', 'Failed'].includes(text(pod, 'status', 'phase') ?? '')
+    if (!ignoresBudgets) this.#checkBudget(pod)
     this.delete(pods, namespace, name, options)
+  }
+
+  #checkBudget(pod: KubeObject): void {
+    const { namespace, labels = {} } = pod.metadata
+    const [budget, second] = this.store
+      .list({ group: 'policy', plural: 'poddisruptionbudgets' }, namespace)
+      .filter((one) => matchesSelector(at(one, 'spec', 'selector'), labels))
+    if (budget === undefined) return
+    if (second !== undefined)
+      throw new StatusError(
+        500,
+        '',
+        'This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.',
+      )
+    const { allowed, healthy, desired } = budgetState(budget, this.store.list(this.kind('v1', 'Pod'), namespace))
+    const allowsUnhealthy =
+      text(budget, 'spec', 'unhealthyPodEvictionPolicy') === 'AlwaysAllow' || (healthy >= desired && desired > 0)
+    if (allowed > 0 || (!isReady(pod) && allowsUnhealthy)) return
+    throw tooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", {
+      causes: [
+        {
+          reason: 'DisruptionBudget',
+          message: `The disruption budget ${budget.metadata.name} needs ${desired} healthy pods and has ${healthy} currently`,
+        },
+      ],
+    })
   }
 
   /**

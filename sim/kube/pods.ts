@@ -100,8 +100,12 @@ export class Pods {
         if (live?.metadata.uid === uid && this.#nodes.kubelets.get(nodeName)?.running === true) action(live)
       })
     }
-    if (pod.metadata.deletionTimestamp !== undefined)
-      return later(POD_STOP_MS, () => void this.#api.store.remove(kind, pod.metadata.namespace, pod.metadata.name))
+    if (pod.metadata.deletionTimestamp !== undefined) {
+      if ((pod.metadata.finalizers ?? []).length === 0)
+        return later(POD_STOP_MS, () => void this.#api.store.remove(kind, pod.metadata.namespace, pod.metadata.name))
+      // The kubelet stops the containers all the same, and the object waits for its finalizers.
+      return phase === 'Succeeded' || phase === 'Failed' ? undefined : later(POD_STOP_MS, (live) => this.#finish(live))
+    }
     const hostNetwork = at(pod, 'spec', 'hostNetwork') === true
     if (phase === 'Pending') {
       if (!hostNetwork && !kubelet.network) return

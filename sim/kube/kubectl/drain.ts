@@ -65,6 +65,11 @@ export async function drain(seams: KubectlContext, line: CommandLine, name: stri
       } catch (error) {
         if (!(error instanceof StatusError)) throw error
         if (error.code === 404) continue
+        // The only 403 here is from a namespace that is being deleted, which takes the pod with it.
+        if (error.code === 403) {
+          evicted.push(pod)
+          continue
+        }
         if (error.code !== 429)
           return failed(
             `error when evicting pods/"${pod.metadata.name}" -n "${pod.metadata.namespace}": ${error.message}`,

@@ -8,10 +8,11 @@ import type { Dial } from '../../../../runner/clients/https-agent.ts'
 import { kubeClient } from '../../../../runner/clients/kube-client.ts'
 import { readKubeconfig } from '../../../../runner/clients/kubeconfig.ts'
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
+import { at } from '../../../../sim/kube/object.ts'
 import type { KubeObject } from '../../../../src/core/model/component.ts'
 import type { Clock } from '../../../../src/ports/clock.ts'
 import type { LanMap } from '../../sim/kube-fixture.ts'
-import { node, startedCluster, TOKEN } from '../../sim/kube-fixture.ts'
+import { node, startedCluster, TOKEN, until } from '../../sim/kube-fixture.ts'
 
 /** A clock whose sleeps take milliseconds but advance its time in full. */
 function fastClock(): Clock {
@@ -246,10 +247,44 @@ test('ignores exec plugins and file references in a kubeconfig', async () => {
   await kube.close()
 })
 
-test('reports the eviction of a missing Pod as gone, and a 429 as a budget without retrying', async () => {
+test('reports the eviction of a missing Pod as gone, and a 429 as a refusal without retrying', async () => {
   await using started = await startedCluster({ faults: { tooManyRequests: { match: 'eviction', calls: [1] } } })
   const kube = clientOf(started)
-  expect(await kube.evict('default', 'missing')).toBe('budget')
+  expect(await kube.evict('default', 'missing')).toMatchObject({ cause: 'other' })
   expect(await kube.evict('default', 'missing')).toBe('gone')
+  await kube.close()
+})
+
+test('tells apart why an eviction is refused', async () => {
+  await using started = await startedCluster()
+  const { api } = started.cluster
+  const kube = clientOf(started)
+  const metadata = { name: 'web', namespace: 'shop' }
+  const budget = (name: string): KubeObject => ({
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: { ...metadata, name },
+    spec: { minAvailable: 1, selector: {} },
+  })
+  await kube.apply([
+    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'shop' } },
+    {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata,
+      spec: { nodeName: 'cp-1', hostNetwork: true, containers: [{ name: 'web', image: 'web:1' }] },
+    },
+    budget('one'),
+  ])
+  const pods = api.kind('v1', 'Pod')
+  await until(() => (at(api.get(pods, 'shop', 'web'), 'status', 'phase') === 'Running' ? true : undefined))
+  expect(await kube.evict('shop', 'web')).toMatchObject({ cause: 'budget' })
+  await kube.apply([budget('two')])
+  expect(await kube.evict('shop', 'web')).toMatchObject({ cause: 'several-budgets' })
+
+  await kube.patch({ apiVersion: 'v1', kind: 'Pod', ...metadata }, { metadata: { finalizers: ['example.org/hold'] } })
+  await kube.delete({ apiVersion: 'v1', kind: 'Namespace', name: 'shop' })
+  await until(() => (at(api.get(pods, 'shop', 'web'), 'status', 'phase') === 'Succeeded' ? true : undefined))
+  expect(await kube.evict('shop', 'web')).toMatchObject({ cause: 'namespace-terminating' })
   await kube.close()
 })

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { KubeApi } from '../../../../runner/clients/kube-api.ts'
+import type { EvictionRefusal, KubeApi } from '../../../../runner/clients/kube-api.ts'
 import { awaitCluster } from '../../../../runner/cluster/await-cluster.ts'
 import type { Lan } from '../../../../runner/lan/lan.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
@@ -24,7 +24,7 @@ const worker = (spec: object = {}, ready = 'True') => ({ ...node('w-1', ready), 
 async function run(
   pods: readonly object[],
   others: (nowMs: number) => readonly object[],
-  { spreads = true, result = 'evicted' } = {},
+  { spreads = true, result = 'evicted' }: { spreads?: boolean; result?: string | EvictionRefusal } = {},
 ) {
   let now = 0
   const evicted: string[] = []
@@ -81,7 +81,9 @@ describe('CoreDNS pods that share a node', () => {
       evicted: [],
       progress: expect.stringContaining('stay on one node'),
     })
-    expect((await run(CROWDED, () => [worker()], { result: 'budget' })).progress).toContain('PodDisruptionBudget')
+    expect(
+      (await run(CROWDED, () => [worker()], { result: { cause: 'budget', message: 'PodDisruptionBudget' } })).progress,
+    ).toContain('PodDisruptionBudget')
   })
 
   test("do not wait for a user's taint to go", async () => {
