@@ -94,6 +94,7 @@ function drillRemedies(target: string): Partial<Record<DrillFailure, string>> {
     stale: dumpAgain,
     restore: `Do not rely on this dump. ${dumpAgain}`,
     tables: `Restore an earlier dump before it is pruned. If you dropped the tables, run \`slipway dumps drill ${target} --accept-tables\`.`,
+    empty: `If the database should have tables, restore an earlier dump before it is pruned. If it is still unused, run \`slipway dumps drill ${target} --accept-tables\`.`,
     disk: "Raise `backup.postgresql.drill.size`, or free the node's disk: a drill uses at most half of the free space.",
     timeout:
       "Raise `backup.postgresql.drill.timeout`, unless the namespace's events show that the pod could not start.",

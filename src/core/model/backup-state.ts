@@ -96,6 +96,7 @@ export const DRILL_FAILURE_TEXT: Readonly<Record<DrillFailure, string>> = {
   restore: 'the newest dump could not be restored',
   stale: 'the newest dump is stale',
   tables: 'the newest dump has lost its tables',
+  empty: 'the newest dump has no tables',
   disk: 'it needs more disk space than it may use',
   timeout: 'it did not finish in time',
   unknown: 'its pod did not succeed',

@@ -144,6 +144,7 @@ export const DRILL_FAILURES = [
   'restore',
   'stale',
   'tables',
+  'empty',
   'disk',
   'timeout',
   'unknown',

@@ -77,10 +77,13 @@ test -e filtered
 `
 
 /** How the scripts of a drill report a failure that they recognize. rclone itself exits with 1 to 10. */
-export const DRILL_EXITS = { 'no-dump': 21, restore: 22, stale: 23, tables: 24, disk: 25 } as const
+export const DRILL_EXITS = { 'no-dump': 21, restore: 22, stale: 23, tables: 24, disk: 25, empty: 26 } as const
 
 /** The object beside the dumps with the number of tables that the last passing drill restored. It outlives the cluster. */
 const REFERENCE = 'drill.tables'
+
+/** The reference of a database that the user has accepted as empty. A 0 says only that no drill has seen a table. */
+const ACCEPTED = 'accepted'
 
 const FAIL = `fail() { echo "$2" >&2; exit "$1"; }
 `
@@ -95,7 +98,10 @@ free=$(df -Pk . | tail -n 1 | tr -s ' ' | cut -d ' ' -f 4)
 limit=$((free / 2 < MAX_KIB ? free / 2 : MAX_KIB))
 [ $((bytes / 1024)) -lt "$limit" ] || fail ${DRILL_EXITS.disk} "$name is larger than $((limit / 1024)) MiB"
 rclone copyto "dumps:$name" dump
-if [ "$ACCEPT_TABLES" != yes ] && grep -q '^${REFERENCE};' names; then rclone cat dumps:${REFERENCE}; else echo 0; fi > reference
+if [ "$ACCEPT_TABLES" = yes ]; then echo ${ACCEPTED}
+elif grep -q '^${REFERENCE};' names; then rclone cat dumps:${REFERENCE}
+else echo 0
+fi > reference
 echo "$limit" > limit
 echo "$name" > name
 `
@@ -140,17 +146,21 @@ until [ -s result ]; do
 done
 [ "$(cat result)" = restored ] || fail ${DRILL_EXITS.restore} "$name: $(head -c 400 errors)"
 tables=$(${PSQL} --command "${COUNT_TABLES} AND NOT relispartition")
-[ $((tables * 2)) -ge "$(cat reference)" ] ||
-  fail ${DRILL_EXITS.tables} "$name has $tables, and the last drill that passed had $(cat reference)"
+reference=$(cat reference)
+[ "$reference" = ${ACCEPTED} ] || [ $((tables * 2)) -ge "$reference" ] ||
+  fail ${DRILL_EXITS.tables} "$name has $tables, and the last drill that passed had $reference"
 taken=$(date -u +%s -d "$(echo "$name" | sed -E 's/^(.{8})T(..)(..)(..)Z.*/\\1 \\2:\\3:\\4/')")
 age=$(($(date +%s) - taken))
 [ "$age" -le "$MAX_AGE" ] || fail ${DRILL_EXITS.stale} "$name is $((age / 3600)) hours old"
 [ "$age" -ge -3600 ] || fail ${DRILL_EXITS.stale} "$name is dated in the future, so it hides later dumps"
+if [ "$tables" != 0 ]; then echo "$tables" > reference
+elif [ "$reference" != ${ACCEPTED} ]; then fail ${DRILL_EXITS.empty} "$name is empty, and no drill has restored a table yet"
+fi
 echo "$tables" > tables
 `
 
 /** Runs only after a drill has passed, so a loss never becomes the reference by itself. */
-const record = `${START_RCLONE}rclone copyto --no-check-dest tables dumps:${REFERENCE}
+const record = `${START_RCLONE}rclone copyto --no-check-dest reference dumps:${REFERENCE}
 echo "$(cat name) $(cat tables)" > "$REPORT"
 `
 

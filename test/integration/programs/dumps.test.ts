@@ -261,11 +261,13 @@ test('a drill restores the newest dump into a server of its own, and fails once 
   expect(await home.notes()).toEqual(['current'])
 })
 
-test('a drill passes on a database that was always empty, and fails on one that has lost its tables', async () => {
+test('a drill fails on a database that is empty or has lost its tables, until the user accepts that', async () => {
   const bucket = newBucket()
   const before = await cluster(original, bucket)
   await before.dump()
-  expect(await before.drill()).toMatchObject({ tables: 0 })
+  const empty = drillFailed(/has no tables/)
+  await expect(before.drill()).rejects.toMatchObject(empty)
+  expect(await before.drill(true)).toMatchObject({ tables: 0 })
   await before.sql(`CREATE TABLE a (); CREATE TABLE b (day int) PARTITION BY LIST (day);
     CREATE TABLE b1 PARTITION OF b FOR VALUES IN (1)`)
   await before.dump()

@@ -59,7 +59,10 @@ export const dumpsList: CommandSpec<Options> = {
 export const dumpsDrill: CommandSpec<Options & { readonly acceptTables?: boolean }> = {
   arguments: '<cluster>',
   argumentText: 'Cluster name',
-  options: [COMPONENT, ['--accept-tables', 'Pass although tables are gone, and compare later drills with this one']],
+  options: [
+    COMPONENT,
+    ['--accept-tables', 'Pass although tables are gone or there are none, and compare later drills with this one'],
+  ],
   details: `Runs the restore drills of \`backup.postgresql\` now and waits for them. They never connect to a live database. ${GUIDE}`,
   output: '{ cluster: string, drills: { component: string, name: string, tables: number }[] }',
   exits: { 0: 'every drill passed', 1: 'a drill failed, or another error', 130: 'interrupted' },
