@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/ports/clock.ts'
+import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
 
 /** The pause before each repetition. A closed connection needs no long wait, and an outage is reported instead. */
 const READ_RETRY_DELAYS_MS = [100, 500] as const
@@ -13,11 +13,11 @@ export async function repeatRead<Result>(
   signal?: AbortSignal,
 ): Promise<Result> {
   for (const delayMs of READ_RETRY_DELAYS_MS) {
-    const started = clock.now()
+    const started = monotonicNow(clock)
     try {
       return await read()
     } catch (error) {
-      if (!isTransient(error) || clock.now() - started > QUICK_FAILURE_MS) throw error
+      if (!isTransient(error) || monotonicNow(clock) - started > QUICK_FAILURE_MS) throw error
     }
     await clock.sleep(delayMs, signal)
   }
