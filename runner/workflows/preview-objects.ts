@@ -45,6 +45,8 @@ export interface ObjectsSite {
   readonly runner?: SiteRunner | undefined
   /** A user started it, so `helm` may come from `PATH` and run without a memory limit. */
   readonly isTrusted?: boolean
+  /** The result goes only to that user's terminal, so every release is rendered. */
+  readonly isLocal?: boolean
   readonly clock: Clock
   readonly log: Pick<Log, 'warn'>
 }
@@ -78,7 +80,7 @@ export function previewWorkingCopy(
   signal: AbortSignal,
 ): Promise<PreviewedChange> {
   const runner = config && { config, keys: fileKeystore(config.state) }
-  return previewObjects(request, { runner, isTrusted: true, clock: systemClock, log }, signal)
+  return previewObjects(request, { runner, isTrusted: true, isLocal: true, clock: systemClock, log }, signal)
 }
 
 /** @throws Problem `manifests.too-complex` */
@@ -127,7 +129,7 @@ async function renderReleases(
   scope: PreviewScope,
   spec: ClusterSpec | undefined,
   request: ObjectsRequest,
-  { runner, isTrusted = false, clock }: ObjectsSite,
+  { runner, isTrusted = false, isLocal = false, clock }: ObjectsSite,
   signal: AbortSignal,
 ): Promise<readonly ComparedRelease[]> {
   const { engine, releases } = scope
@@ -143,9 +145,9 @@ async function renderReleases(
     kubernetesVersion: facts?.kubernetes?.version ?? (spec?.imported ? undefined : spec?.kubernetes.version),
     signal,
   }
-  const deadline = monotonicNow(clock) + PREVIEW_LIMITS.renderMinutes * 60_000
+  const deadline = isLocal ? Infinity : monotonicNow(clock) + PREVIEW_LIMITS.renderMinutes * 60_000
   const compared: ComparedRelease[] = []
-  for (const release of releases.slice(0, PREVIEW_LIMITS.releases)) {
+  for (const release of isLocal ? releases : releases.slice(0, PREVIEW_LIMITS.releases)) {
     signal.throwIfAborted()
     const rendered =
       monotonicNow(clock) < deadline ? await renderChange(context, release, request.chartFiles) : undefined

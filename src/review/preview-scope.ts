@@ -22,7 +22,7 @@ import {
 } from './compare/target.ts'
 import { changedReleases, chartHosts, releasesOf, releasesOfSpec } from './releases.ts'
 import { type ManifestCache, ReviewParser } from './resolver/cache.ts'
-import { chartRisk } from './resolver/charts/chart-values.ts'
+import { chartRisk, chartStorage } from './resolver/charts/chart-values.ts'
 import type { ChartUse, RepositoryFiles, ResolvedManifests, SyncTarget, UnresolvedInput } from './resolver/model.ts'
 import { resolveChange } from './resolver/resolve.ts'
 import type { RepositoryChange } from './review-manifests.ts'
@@ -36,7 +36,7 @@ export interface ScopedRelease extends ReleaseGuess {
 
 export interface PreviewScope {
   readonly engine: EngineName
-  /** Upgrades come first, because only they can lose data. */
+  /** Those that are most likely to lose data come first, because a runner renders only so many. */
   readonly releases: readonly ScopedRelease[]
   /** The added and changed objects that are not part of a chart. */
   readonly objects: readonly ChangedObject[]
@@ -72,7 +72,7 @@ export async function previewSummaries(
     })
     if (scope === undefined || scope.releases.length + scope.objects.length === 0) continue
     const { engine, releases, objects } = scope
-    const inputs = releases.map(({ before, after }) => [before, after].map((one) => (one ? { ...one, line: 0 } : null)))
+    const inputs = releases.map(({ before, after }) => inputsOf(before, after))
     summaries.push({ cluster, engine, releases, hasObjects: objects.length > 0, revision: digest([inputs, objects]) })
   }
   return summaries
@@ -119,11 +119,14 @@ export async function previewScope(
   }
   return {
     engine: first.old.engine,
-    releases: releases.toSorted((a, b) => Number(a.before === undefined) - Number(b.before === undefined)),
+    releases: releases.toSorted((a, b) => rankOf(a) - rankOf(b)),
     objects,
     chartHosts: chartHosts(known),
   }
 }
+
+const STORAGE_RANKS = { likely: 0, possible: 1, none: 2 } as const
+const rankOf = ({ before, storage }: ScopedRelease): number => STORAGE_RANKS[storage] + Number(before === undefined)
 
 interface SyncedTree {
   readonly old: SyncTarget
@@ -181,12 +184,13 @@ async function changedObjects(
   })
   const kustomizations = await repository.read([...new Set(changed.flatMap(({ via }) => via))])
   const rewriting = new Set([...kustomizations].flatMap(([path, text]) => (rewritesReferences(text) ? path : [])))
-  return changed.map(({ id, body, namespace, via, owner, transformers }) => ({
+  return changed.map(({ id, body, namespace, via, owner, transformers, generators }) => ({
     head: body,
     base: old.get(id)?.body,
     namespace,
     applier: applier(owner.id, owner.engine === 'fleet'),
-    approximate: transformers.length > 0 || via.some((path) => rewriting.has(path)),
+    // A generated object has a digest in place of its data, and lacks the hash in its name.
+    approximate: generators !== undefined || transformers.length > 0 || via.some((path) => rewriting.has(path)),
   }))
 }
 
@@ -195,6 +199,9 @@ function rewritesReferences(kustomization: string): boolean {
   const fields = parseManifest(kustomization).documents[0]?.value
   return ['namePrefix', 'nameSuffix'].some((key) => isSet(valueAt(fields, key)))
 }
+
+const inputsOf = (...sides: readonly (ChartRelease | undefined)[]): readonly unknown[] =>
+  sides.map((one) => (one ? { ...one, line: 0 } : null))
 
 const displayName = ({ namespace, name }: ChartRelease): string => `${namespace}/${name}`
 
@@ -217,6 +224,10 @@ function guessOf(
   return {
     id: digest([after.id]),
     name: displayName(after),
+    file: after.file,
+    line: after.line,
+    revision: digest(inputsOf(before, after)),
+    storage: before === undefined ? 'none' : chartStorage(useOf(before, was)),
     notes,
     losses: [
       ...losses.map(({ fingerprint }) => ({ fingerprint })),
@@ -225,6 +236,15 @@ function guessOf(
       ...(before?.ownerId === '' ? [{ name: displayName(before), file: after.file }] : []),
     ],
   }
+}
+
+/** A release as the review of manifests sees it. The files of its chart count as unread. */
+function useOf(release: ChartRelease, declared: ChartUse | undefined): ChartUse {
+  const { chart, name, namespace, installedByHelm, values, source, valuesFiles, unknownValues } = release
+  if (declared !== undefined && source.from !== 'path') return declared
+  const files = [...(source.from === 'path' ? [source.path] : []), ...valuesFiles, ...unknownValues]
+  const unread = files.map((file) => ({ name: file, content: '' }))
+  return { chart, origin: '', releaseName: name, namespace, installedByHelm, values: [values], unread }
 }
 
 function isInputOf({ source, ownerId, name, namespace }: ChartRelease, input: UnresolvedInput): boolean {

@@ -46,7 +46,9 @@ export function releasesOf(resolved: ResolvedManifests): readonly ChartRelease[]
     const parent = objects.get(owner?.id ?? '')
     const id = [owner?.id ?? '', owner?.release ?? ''].join(' ').trim()
     const isBundle = owner?.release !== undefined
-    return complete(installs, id, isBundle ? { file, line } : (parent ?? { file, line }), { owner: parent, objects })
+    const isAssumed = isBundle && !installs.use.installedByHelm
+    const declared = isAssumed ? { ...installs, skipped: [...installs.skipped, 'application' as const] } : installs
+    return complete(declared, id, isBundle ? { file, line } : (parent ?? { file, line }), { owner: parent, objects })
   })
   // An Application may have several charts, in any order.
   const all = [...remote, ...inDirectories]
@@ -187,6 +189,8 @@ function complete(
   const unread = use.unread.map(({ name }) => name)
   // Argo CD substitutes nothing in values, so `${…}` is meant literally there.
   const variables = use.installedByHelm ? (json.match(VARIABLE) ?? []).map((start) => `${start}}`) : []
+  const settings = engineSettings(declared, context)
+  const isTransformed = (context.owner?.transformers.length ?? 0) > 0
   return {
     id,
     name: use.releaseName,
@@ -202,9 +206,9 @@ function complete(
     values: isEncrypted ? withoutCiphertext(merged) : merged,
     unknownValues: [...new Set([...(isEncrypted && unread.length === 0 ? [file] : unread), ...variables])],
     secrets: textsIn(use.secrets).filter((text) => text !== '' && !text.startsWith('ENC[')),
-    skipped,
     includesCrds: true,
-    ...engineSettings(declared, context),
+    ...settings,
+    skipped: [...(settings.skipped ?? skipped), ...(isTransformed ? ['transformers' as const] : [])],
   }
 }
 

@@ -58,8 +58,7 @@ export function compareRendered(engine: EngineName, scoped: ScopedRelease, rende
   const { unstable, unchangedSecrets } = renders
   const differences = compareObjects(renders.before, renders.after, { unstable, secrets, unchangedSecrets })
   const bases = new Map(renders.before.map((object) => [renderedId(object), object]))
-  // A dry run skips an object that still has a variable, and can check the others.
-  const approximate = after.skipped.length > 0 || after.unknownValues.some((name) => !name.startsWith('${'))
+  const approximate = !isComplete(after)
   const changed = renders.after.map((head) => ({
     head,
     base: bases.get(renderedId(head)),
@@ -70,6 +69,9 @@ export function compareRendered(engine: EngineName, scoped: ScopedRelease, rende
   return { release, differences, changed }
 }
 
+/** The release is rendered from everything that the engine would use. */
+const isComplete = ({ skipped, unknownValues }: ChartRelease): boolean => skipped.length + unknownValues.length === 0
+
 const identityOf = ({ name, namespace, chart }: ChartRelease): readonly string[] => [name, namespace, chart]
 
 const SKIPPED: Readonly<Record<SkippedFeature, string>> = {
@@ -77,6 +79,8 @@ const SKIPPED: Readonly<Record<SkippedFeature, string>> = {
   kustomize: 'kustomization',
   targetCustomizations: '`targetCustomizations`',
   fileParameters: '`fileParameters`',
+  transformers: 'kustomize transformers',
+  application: 'Application, which is not in Git',
 }
 const MAX_NAMED = 3
 

@@ -2,7 +2,7 @@
 import { canonical } from '../../../src/core/base/canonical.ts'
 import { childPath, ignoreRules, joinPath } from '../../../src/core/base/paths.ts'
 import { listAt, textAt } from '../../../src/core/base/records.ts'
-import { parseManifest } from '../../../src/core/gitops/documents.ts'
+import { asYaml11, parseManifest } from '../../../src/core/gitops/documents.ts'
 import {
   type ChartLocation,
   type RemoteChart,
@@ -132,7 +132,7 @@ export class ChartLoader {
 }
 
 export const yamlIn = (chart: Chart, path: string): unknown =>
-  parseManifest(chart.get(path)?.toString() ?? '').documents[0]?.value
+  asYaml11(parseManifest(chart.get(path)?.toString() ?? '').documents[0])
 
 const fulfils = (chart: unknown, dependency: unknown): boolean =>
   textAt(chart, 'name') === textAt(dependency, 'name') &&

@@ -58,7 +58,8 @@ export async function previewObjects(
     const result = preview?.result?.kind === 'objects' ? preview.result : undefined
     if (result !== undefined) rendered.set(cluster, result)
     const own = reviews.get(cluster) ?? { cluster, engine, losses: [], objects: [], notes: [] }
-    const joined = withRendered(own, scope.releases, result?.releases ?? [])
+    const isLimited = (result?.omittedReleases ?? 0) > 0 || (task === undefined && offered?.charts === true)
+    const joined = withRendered(own, scope.releases, result?.releases ?? [], isLimited)
     superseded.push(...lossKeys([{ ...own, losses: joined.superseded }]))
     const state = pull.fork ? 'fork' : task === offered ? stateOf(task && preview, now) : 'limit'
     const notes = withWarnings(joined.review.notes, scope, { state, task, result })

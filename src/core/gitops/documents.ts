@@ -1,10 +1,23 @@
+import { type Document, type Scalar, visit } from 'yaml'
 import { type Fields, getOwn, isRecord, listAt, textAt, valueAt } from '../base/records.ts'
 import { boundedDocuments } from '../base/yaml-documents.ts'
 import { toStrictYaml } from './lenient-yaml.ts'
+import { goInteger, yaml11Boolean } from './scalars.ts'
+
+interface ParsedDocument {
+  /** As kustomize reads it. */
+  readonly value: unknown
+  /** Set if YAML 1.1 reads it differently. Use {@link asYaml11}. */
+  readonly yaml11?: unknown
+  readonly line: number
+}
+
+/** A document as Helm, Argo CD and Fleet read it, for which an unquoted `no` or `off` is false. */
+export const asYaml11 = (document: ParsedDocument | undefined): unknown => document?.yaml11 ?? document?.value
 
 export interface ParsedFile {
   /** The valid documents, with the items of lists in place of the lists. */
-  readonly documents: readonly { readonly value: unknown; readonly line: number }[]
+  readonly documents: readonly ParsedDocument[]
   /** The line of the first document that cannot be parsed. */
   readonly invalidLine?: number
   /** The file exceeds an input limit and was not parsed. */
@@ -34,21 +47,27 @@ export function parseManifest(text: string): ParsedFile {
 function parseStrictly(text: string): ParsedFile {
   const read = boundedDocuments(text)
   if ('exceeded' in read) return OVERSIZED
-  const documents: ParsedFile['documents'][number][] = []
+  const documents: ParsedDocument[] = []
   let invalidLine: number | undefined
   let [offset, line] = [0, 1]
   const lineAt = (position: number): number => {
     for (; offset < position; offset += 1) if (text[offset] === '\n') line += 1
     return line
   }
+  // Most files have neither, and visiting every node is slow.
+  const mayHaveGoIntegers = /[\s[{,+-](?:0[\dbox]|\d+_)/i.test(text)
+  const mayHaveBooleans = /(?<![\w./-])(?:y|n|yes|no|on|off)(?![\w./-])/i.test(text)
   for (const document of read.documents) {
     // The last of two equal keys wins in a kustomization, in Helm values, and in Argo CD's plain directories.
     const error = document.errors.find(({ code }) => code !== 'DUPLICATE_KEY')
     const start = lineAt(error?.pos[0] ?? document.contents?.range[0] ?? 0)
     try {
       if (error !== undefined) throw error
-      for (const value of itemsOf(toJson(document.toJS({ maxAliasCount: -1 }), 0)))
-        documents.push({ value, line: start })
+      const items = (): readonly unknown[] => itemsOf(toJson(document.toJS({ maxAliasCount: -1 }), 0))
+      if (mayHaveGoIntegers) retype(document, goInteger)
+      const values = items()
+      const others = mayHaveBooleans && retype(document, yaml11Boolean) ? items() : []
+      for (const [at, value] of values.entries()) documents.push({ value, yaml11: others[at], line: start })
     } catch {
       invalidLine ??= start
     }
@@ -63,6 +82,20 @@ function parseStrictly(text: string): ParsedFile {
     values,
     characters: json.length,
   }
+}
+
+/** Sets the unquoted scalars for which `read` has a value. Returns whether there were any. */
+function retype(document: Document, read: (source: string) => unknown): boolean {
+  let isChanged = false
+  visit(document, {
+    Scalar(_key, node: Scalar) {
+      const value = node.type === 'PLAIN' && node.tag === undefined ? read(node.source ?? '') : undefined
+      if (value === undefined) return
+      node.value = value
+      isChanged = true
+    },
+  })
+  return isChanged
 }
 
 /** Resolves merge keys, as the engines do. */

@@ -14,6 +14,13 @@ export interface ReleaseGuess {
   /** See `PreviewedRelease`. */
   readonly id: string
   readonly name: string
+  /** Where it is declared. */
+  readonly file: string
+  readonly line: number
+  /** Changes with what is rendered on either side. */
+  readonly revision: string
+  /** Whether it has volume claims before the change. */
+  readonly storage: 'likely' | 'possible' | 'none'
   /** The fields that identify each possible loss. */
   readonly losses: readonly Partial<DataLoss>[]
   readonly notes: readonly string[]
@@ -25,15 +32,19 @@ export interface RenderedReview {
   readonly superseded: readonly DataLoss[]
 }
 
-/** Adds the losses that rendering found. A guess stands unless the render was exact or found a loss itself. */
+/**
+ * Adds the losses that rendering found. A guess stands unless the render was exact.
+ * @param isLimited - The releases without a result were left out because of a limit.
+ */
 export function withRendered(
   review: ManifestReview,
   guesses: readonly ReleaseGuess[],
   releases: readonly PreviewedRelease[],
+  isLimited = false,
 ): RenderedReview {
   const guessesOf = (isChosen: (release: PreviewedRelease) => boolean): readonly ReleaseGuess[] =>
     guesses.filter(({ id }) => releases.some((release) => release.id === id && isChosen(release)))
-  const decided = guessesOf(({ isExact, losses }) => isExact || losses.length > 0)
+  const decided = guessesOf(({ isExact }) => isExact)
   const superseded = review.losses.filter((loss) => decided.some((guess) => isGuessed(loss, guess)))
   const standing = review.losses.filter((loss) => !superseded.includes(loss))
   const rendered = releases
@@ -52,7 +63,17 @@ export function withRendered(
   for (const { id, notes } of guesses)
     if (!releases.some((release) => release.id === id)) for (const note of notes) outdated.delete(note)
   const notes = review.notes.filter((note) => !outdated.has(note))
-  return { review: { ...review, losses: [...rendered, ...standing], notes }, superseded }
+  const leftOut = guesses.filter(({ id, storage }) => {
+    const release = releases.find((one) => one.id === id)
+    return storage !== 'none' && (release === undefined ? isLimited : release.problem?.reason === 'time-limit')
+  })
+  const losses = [...rendered, ...standing, ...leftOut.map(leftOutLoss)]
+  return { review: { ...review, losses, notes }, superseded }
+}
+
+function leftOutLoss({ id, name, file, revision }: ReleaseGuess): DataLoss {
+  const detail = 'it may have volume claims, and is beyond the limits on what is rendered. `slipway diff` renders it'
+  return { kind: 'Helm release', name, certain: false, detail, file, fingerprint: digest([id, revision]) }
 }
 
 function isGuessed(loss: DataLoss, { losses }: ReleaseGuess): boolean {

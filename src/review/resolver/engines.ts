@@ -3,7 +3,7 @@ import { type Fields, isRecord, isSet, textAt, valueAt } from '../../core/base/r
 import type { EngineName } from '../../core/spec/cluster-spec.ts'
 import { chartIdentity } from './charts/chart-sources.ts'
 import { fleetBundle, fleetLocation } from './charts/locations.ts'
-import { groupKind, mergePatch } from '../../core/gitops/documents.ts'
+import { asYaml11, groupKind, mergePatch } from '../../core/gitops/documents.ts'
 import { kustomizationIn, kustomize, transform } from './kustomize.ts'
 import { type Installation, localChart, template } from './charts/local-chart.ts'
 import { type Build, concatBuilds, unresolvedBuild } from './model.ts'
@@ -85,7 +85,9 @@ const flux: EngineRules = {
       else if (/\.ya?ml$/.test(path) && isPresent(path)) entries.set(path, 'manifest')
     }
     return concatBuilds(
-      [...entries].map(([path, type]) => (type === 'manifest' ? reader.manifest(path) : kustomize(reader, path))),
+      [...entries].map(([path, type]) =>
+        type === 'manifest' ? reader.manifest(path, 'kustomize') : kustomize(reader, path),
+      ),
     )
   },
   retains: (object) => fluxMark(object, 'prune', 'disabled') || fluxMark(object, 'reconcile', 'disabled'),
@@ -111,7 +113,7 @@ const argocd: EngineRules = {
       .filter((path) => /^\.argocd-source(?:-[^/]+)?\.yaml$/.test(relative(directory, path)))
     const override = overrideFiles
       .toReversed()
-      .map((path) => reader.parse(reader.text(path) ?? '').documents[0]?.value)
+      .map((path) => asYaml11(reader.parse(reader.text(path) ?? '').documents[0]))
       .filter(isRecord)
       .reduce((merged, patch) => mergePatch(merged, patch), {})
     const build = readArgoSource(reader, directory, mergePatch(options, override), installation)
@@ -142,7 +144,9 @@ function readArgoSource(reader: ManifestReader, directory: string, source: Field
     .filter((path) => valueAt(options, 'disableExtensionFilter') === true || /\.(?:ya?ml|json|jsonnet)$/.test(path))
     .filter((path) => included(relative(directory, path)) && !excluded(relative(directory, path)))
     .filter((path) => reader.text(path)?.includes('+argocd:skip-file-rendering') !== true)
-  return concatBuilds(paths.map((path) => (path.endsWith('.jsonnet') ? template(reader, path) : reader.manifest(path))))
+  return concatBuilds(
+    paths.map((path) => (path.endsWith('.jsonnet') ? template(reader, path) : reader.manifest(path, 'argocd'))),
+  )
 }
 
 /** Argo CD's globs know no path separator: two stars mean the same as one, and a slash after them must be there. */
@@ -171,7 +175,7 @@ const fleet: EngineRules = {
     const manifests = paths
       .filter((path) => /\.(?:ya?ml|json)$/.test(path) && !/^fleet\.ya?ml$/.test(baseName(path)))
       .filter((path) => !ancestors(path).some((parent) => separate.has(parent)))
-    return concatBuilds(manifests.map((path) => reader.manifest(path)))
+    return concatBuilds(manifests.map((path) => reader.manifest(path, 'helm')))
   },
   retains: (object) => annotation(object, 'helm.sh/resource-policy').trim().toLowerCase() === 'keep',
   forces: () => false,

@@ -4,7 +4,7 @@ import type { EngineName, Gitops } from '../../core/spec/cluster-spec.ts'
 import { groupKind } from '../../core/gitops/documents.ts'
 import { applicationSources } from './kinds.ts'
 import type { ExistingRoot, ManifestObject, ResolvedManifests, SyncTarget } from './model.ts'
-import { isSameRepository, joinPath, repositoryName } from '../../core/base/paths.ts'
+import { baseName, isSameRepository, joinPath, repositoryName } from '../../core/base/paths.ts'
 
 /** The target of an engine that the user installed. */
 export type ExistingTarget = SyncTarget & { readonly root: ExistingRoot }
@@ -46,6 +46,28 @@ export function assumedRoot({ engine, root, repositoryUrl, postBuild }: Existing
   }
   return { apiVersion: `${group}/v1`, kind, spec: specs[engine] }
 }
+
+/**
+ * A name for each path, if the paths may belong to several Applications. The cluster file names only one of them, and
+ * under one name their releases would hide each other.
+ */
+export function assumedNames({ engine, root: { name, paths } }: ExistingTarget): ReadonlyMap<string, string> {
+  if (engine !== 'argocd' || paths.length < 2) return new Map()
+  const isUnique = (path: string): boolean => paths.filter((one) => baseName(one) === baseName(path)).length === 1
+  const taken = new Set<string>()
+  return new Map(
+    paths.map((path, at) => {
+      const words = (isUnique(path) ? baseName(path) : path).toLowerCase().match(/[a-z\d]+/g) ?? [name]
+      const short = words.join('-').slice(0, MAX_ASSUMED_NAME)
+      const unique = taken.has(short) ? `${short}.${at}` : short
+      taken.add(unique)
+      return [path, unique]
+    }),
+  )
+}
+
+/** Helm allows 53 characters. */
+const MAX_ASSUMED_NAME = 48
 
 /** The paths that the root object in Git names. `undefined` if it is not in Git. */
 export function declaredPaths(

@@ -1,7 +1,7 @@
 import { digest } from '../../core/base/canonical.ts'
 import { type Fields, isRecord, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
 import { kustomizeChart } from './charts/chart-sources.ts'
-import { groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
+import { asYaml11, groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
 import { imageOverride, withImages } from './images.ts'
 import { isClusterScoped } from './kinds.ts'
 import { labelSettings, withLabels } from './labels.ts'
@@ -56,7 +56,7 @@ function buildKustomization(reader: ManifestReader, file: string, parents: reado
     const line = parsed?.invalidLine ?? 1
     return concatBuilds([input, unresolvedBuild({ reason, name: file, line, revision: reader.revision(file) })])
   }
-  const kustomization = { fields: withFieldNames(first?.value), file, directory: directoryOf(file) }
+  const kustomization = { fields: withFieldNames(asYaml11(first)), file, directory: directoryOf(file) }
   const { fields } = kustomization
   const chain = [...parents, file]
   const included = [...textsAt(fields, 'resources'), ...textsAt(fields, 'bases')].map((entry) =>
@@ -96,7 +96,7 @@ function include(
     return concatBuilds([input, remote])
   }
   const path = joinPath(directory, entry)
-  if (path !== undefined && reader.isFile(path)) return concatBuilds([input, reader.manifest(path)])
+  if (path !== undefined && reader.isFile(path)) return concatBuilds([input, reader.manifest(path, 'kustomize')])
   const nested = path === undefined ? undefined : kustomizationIn(reader, path)
   if (nested !== undefined) return kustomize(reader, nested, chain, input)
   return concatBuilds([input, unresolvedBuild({ reason: 'missing', name: path ?? entry, file, mayHoldData: false })])
@@ -171,7 +171,9 @@ function patch(reader: ManifestReader, at: Kustomization, input: Build, entries:
       const resources = build.resources.map((one) => ({ ...one, transformers: [...one.transformers, ...marks] }))
       build = concatBuilds([{ ...build, resources }, unresolvedBuild({ reason, ...unknown })])
     }
-    for (const { value } of parsed?.documents ?? []) {
+    for (const document of parsed?.documents ?? []) {
+      // Kustomize converts a JSON patch with Kubernetes' YAML library.
+      const value = Array.isArray(document.value) ? asYaml11(document) : document.value
       reader.spend((build.resources.length + build.unresolved.length) * (Array.isArray(value) ? value.length : 1))
       build = applyPatch(build, value, entry)
     }

@@ -44,7 +44,7 @@ export interface Owner {
   /** The ID of the owning object; empty for the apps directory. */
   readonly id: string
   readonly engine: EngineName
-  /** A GitRepo installs each bundle as a Helm release of its own. */
+  /** See `NestedSync.release`. A GitRepo installs each bundle as a Helm release of its own. */
   readonly release?: string | undefined
   /** The namespace of objects that have none. */
   readonly namespace: string
@@ -87,7 +87,7 @@ export interface DirectoryRelease {
 
 /** An object as the engine applies it, after kustomize's namespace, name prefix and patches. */
 export interface ManifestObject {
-  /** `Kind.group/namespace/name`. The API version is not part of an object's identity. */
+  /** `Kind.group/namespace/name`, and its root if the namespace is unknown. The API version is not part of an object's identity. */
   readonly id: string
   readonly kind: string
   /** Empty for a cluster-scoped object. */

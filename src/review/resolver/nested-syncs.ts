@@ -2,7 +2,7 @@ import { type Fields, listAt, textAt, textsAt, valueAt } from '../../core/base/r
 import type { EngineName } from '../../core/spec/cluster-spec.ts'
 import { type Artifact, artifactSourceOf, copiesOf, type Copy } from './artifacts.ts'
 import { argoValues, fleetValues, referencedValueFile, valuesInFile } from './charts/chart-sources.ts'
-import { groupKind } from '../../core/gitops/documents.ts'
+import { asYaml11, groupKind } from '../../core/gitops/documents.ts'
 import { fleetRelease } from './engines.ts'
 import { applicationSources, deletesItsObjects } from './kinds.ts'
 import type { Installation } from './charts/local-chart.ts'
@@ -20,7 +20,7 @@ export interface NestedSync {
   readonly namespace: string
   /** Fields of a kustomization that the engine applies on top. */
   readonly overrides?: unknown
-  /** The Helm release of a Fleet bundle. */
+  /** The Helm release of a Fleet bundle, or the name given to one of several root Applications that are not in Git. */
   readonly release?: string
   /** An Argo CD source, the content of a `fleet.yaml`, or the `ignore` of a Flux GitRepository. */
   readonly options?: unknown
@@ -141,7 +141,7 @@ function gitRepo(spec: unknown, { reader, repositoryUrl }: SyncContext): readonl
     const path = (file === '' ? ['fleet.yaml', 'fleet.yml'] : [file])
       .flatMap((name) => joinPath(directory, name) ?? [])
       .find((one) => reader.isFile(one))
-    const options = reader.parse(reader.text(path ?? '') ?? '').documents[0]?.value
+    const options = asYaml11(reader.parse(reader.text(path ?? '') ?? '').documents[0])
     const namespace =
       textAt(spec, 'targetNamespace') ||
       textAt(options, 'namespace') ||

@@ -3,9 +3,9 @@ import { textAt, valueAt } from '../../core/base/records.ts'
 import { generateApplications } from './application-set.ts'
 import { type Artifact, artifactFiles, artifactsOf, artifactSourceOf, copyRoot } from './artifacts.ts'
 import { ConfigData, type ConfigReference, variableSources } from './config-data.ts'
-import { groupKind, mergePatch } from '../../core/gitops/documents.ts'
+import { groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
 import { ENGINE_RULES } from './engines.ts'
-import { assumedRoot, type ExistingTarget, rootId } from './existing-root.ts'
+import { assumedRoot, assumedNames, type ExistingTarget, rootId } from './existing-root.ts'
 import { isClusterScoped, lossOf } from './kinds.ts'
 import { transform } from './kustomize.ts'
 import { localChart } from './charts/local-chart.ts'
@@ -64,7 +64,12 @@ export function resolvePass(reader: ManifestReader, target: SyncTarget, links: L
 function resolveExisting(reader: ManifestReader, target: ExistingTarget, links: Links): ResolvedManifests {
   const { name, namespace, paths } = target.root
   const search = newPass(reader, target)
-  const assumed = paths.flatMap((path) => nestedSyncs({ name, body: assumedRoot(target, path) }, search))
+  const names = assumedNames(target)
+  const assumed = paths.flatMap((path) => {
+    const release = names.get(path)
+    const syncs = nestedSyncs({ name: release ?? name, body: assumedRoot(target, path) }, search)
+    return release === undefined ? syncs : syncs.map((sync) => ({ ...sync, release }))
+  })
   const tasksOf = (syncs: readonly NestedSync[]): readonly Task[] => syncs.map((sync) => ({ sync, namespace }))
   const id = rootId(target)
   const searched = runAll(search, target, tasksOf(assumed), () => search.objects.has(id))
@@ -333,8 +338,11 @@ function toObject(resource: Resource, { sync, parent }: Task, variables: Variabl
   const body = substitute(resource.body, variables)
   const name = textAt(body, 'metadata', 'name')
   const namespace = isClusterScoped(body) ? '' : textAt(body, 'metadata', 'namespace') || sync.namespace
+  // The destinations of several root Applications are unknown, so equal names need not be the same object.
+  const isPlaced = namespace === '' || textAt(body, 'metadata', 'namespace') !== '' || groupOf(body) === 'argoproj.io'
+  const root = sync.engine === 'argocd' && sync.release !== undefined && !isPlaced ? ` of ${sync.release}` : ''
   return {
-    id: `${groupKind(body)}/${namespace}/${name}`,
+    id: `${groupKind(body)}/${namespace}/${name}${root}`,
     kind: textAt(body, 'kind'),
     namespace,
     name,

@@ -1,5 +1,5 @@
 import { type Fields, isRecord, textAt } from '../../core/base/records.ts'
-import type { ParsedFile } from '../../core/gitops/documents.ts'
+import { asYaml11, type ParsedFile } from '../../core/gitops/documents.ts'
 import { mentionsData } from './kinds.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
 import {
@@ -127,14 +127,15 @@ export class ManifestReader {
   }
 
   /** The objects in a manifest file. Documents that are not Kubernetes objects are skipped. */
-  manifest(file: string): Build {
+  manifest(file: string, readBy: 'kustomize' | 'helm' | 'argocd'): Build {
     this.#observe({ of: 'existence', path: file, asManifest: true })
     const text = this.text(file)
     const revision = this.#files.get(file) ?? ''
     if (text === undefined) return unresolvedBuild({ reason: 'unread', name: file, revision })
     const { documents, invalidLine: line, oversized } = this.parse(text)
     if (oversized) return unresolvedBuild({ reason: 'unread', name: file, revision, mayHoldData: mentionsData(text) })
-    const builds = documents.map(({ value, line: start }): Build => {
+    const builds = documents.map((document): Build => {
+      const [value, start] = [readBy === 'kustomize' ? document.value : asYaml11(document), document.line]
       if (!isRecord(value)) return EMPTY_BUILD
       const identity = [textAt(value, 'kind'), textAt(value, 'metadata', 'name')]
       // SOPS leaves keys readable, and a Secret has no `spec`.

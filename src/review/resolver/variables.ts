@@ -1,4 +1,5 @@
-import { type Fields, isRecord, textAt } from '../../core/base/records.ts'
+import { type Fields, isRecord, textAt, valueAt } from '../../core/base/records.ts'
+import { asYaml11, parseManifest } from '../../core/gitops/documents.ts'
 
 /** Flux's `postBuild` variables. A value is `undefined` if it is in a Secret or cannot be read. */
 export interface Variables {
@@ -20,7 +21,20 @@ export function substitute(body: Fields, variables: Variables | undefined): Fiel
   if (variables === undefined) return body
   if (!hasReferences.has(body)) hasReferences.set(body, JSON.stringify(body).includes('${'))
   if (hasReferences.get(body) === false || isExempt(body)) return body
-  return mapStrings(body, (text) => substituteText(text, variables)) as Fields
+  const inText = (text: string): string => substituteText(text, variables)
+  return mapStrings(body, (text) => reparsed(text, inText(text)), inText) as Fields
+}
+
+/** Strings that kustomize prints in quotes or as a block. It keeps no quotes from the file. */
+const QUOTED = /^[\s#,[\]{}&*!|>'"%@`]|^[-?:](?:\s|$)|^(?:---|\.\.\.)|:(?:\s|$)|\s#|\s$|[\n\t]/
+/** Text that is certain to stay a string, which saves parsing it: it starts with a letter and is no keyword. */
+const ORDINARY = /^[a-z/][\w./@-]{5,}$/i
+
+/** Flux substitutes in kustomize's output and parses it again, so `${ENABLED}` can become a boolean, a number or a list. */
+function reparsed(original: string, text: string): unknown {
+  if (text === original || text.includes('${') || QUOTED.test(original) || ORDINARY.test(text)) return text
+  const value = valueAt(asYaml11(parseManifest(`value: ${text}`).documents[0]), 'value')
+  return value === undefined ? text : value
 }
 
 export function isExempt(body: Fields): boolean {
@@ -28,12 +42,14 @@ export function isExempt(body: Fields): boolean {
   return ['labels', 'annotations'].some((field) => textAt(body, 'metadata', field, key) === 'disabled')
 }
 
-/** Transforms every string in a value, including the keys. */
-export function mapStrings(value: unknown, transform: (text: string) => string): unknown {
+/** Transforms every string in a value, and every key. */
+export function mapStrings(value: unknown, transform: (text: string) => unknown, transformKey = transform): unknown {
   if (typeof value === 'string') return transform(value)
-  if (Array.isArray(value)) return value.map((item) => mapStrings(item, transform))
+  if (Array.isArray(value)) return value.map((item) => mapStrings(item, transform, transformKey))
   if (!isRecord(value)) return value
-  return Object.fromEntries(Object.entries(value).map(([key, field]) => [transform(key), mapStrings(field, transform)]))
+  return Object.fromEntries(
+    Object.entries(value).map(([key, field]) => [transformKey(key), mapStrings(field, transform, transformKey)]),
+  )
 }
 
 /** @see fluxcd/pkg, kustomize/kustomize_varsub.go */

@@ -193,3 +193,24 @@ describe("Slipway's own files in the engine's tree", () => {
     expect((await review(files, { 'slipway.policy.yaml': 'kind: Policy\n' })).misread).toEqual(['slipway.policy.yaml'])
   })
 })
+
+describe.each([
+  ['services/budget', 'services/music'],
+  ['budget/chart', 'music/chart'],
+])('the root Applications of %s and %s, which are not in Git', (...paths) => {
+  const values = (isEnabled: boolean): string => `generic: { persistence: { enabled: ${isEnabled} } }`
+  const files: Record<string, string> = { [SPEC]: importedSpec('argocd', `paths: [${paths.join()}]`) }
+  for (const path of paths) {
+    files[`${path}/Chart.yaml`] =
+      'name: app\ndependencies: [{ name: generic, repository: "https://charts.example.org" }]'
+    files[`${path}/values.yaml`] = values(true)
+    files[`${path}/templates/pvc.yaml`] = claim('data')
+  }
+
+  test.each(paths)('do not hide the losses of %s', async (path) => {
+    expect((await review(files, { [`${path}/values.yaml`]: values(false) })).losses).toEqual([
+      expect.stringContaining(path.includes('budget') ? 'budget' : 'music'),
+    ])
+    expect((await review(files, { [`${path}/templates/pvc.yaml`]: null })).losses).toEqual(['default/data'])
+  })
+})

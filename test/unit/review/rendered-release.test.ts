@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import type { Fields } from '../../../src/core/base/records.ts'
+import { withRendered } from '../../../src/core/gitops/rendered-review.ts'
 import type { ChartRelease } from '../../../src/core/model/previews/chart-release.ts'
-import { PREVIEW_LIMITS } from '../../../src/core/model/previews/preview.ts'
+import { PREVIEW_LIMITS, type PreviewedRelease } from '../../../src/core/model/previews/preview.ts'
 import type { EngineName } from '../../../src/core/spec/cluster-spec.ts'
 import { previewScope } from '../../../src/review/preview-scope.ts'
-import { compareRendered } from '../../../src/review/rendered-release.ts'
+import { compareRendered, notRendered } from '../../../src/review/rendered-release.ts'
 import { localChart, localHelmRelease } from '../../support/local-chart.ts'
 import {
   claim,
@@ -100,7 +101,7 @@ test('counts the losses beyond the limit in one more loss', () => {
 test.each<[Partial<ChartRelease>, boolean, boolean]>([
   [{}, true, false],
   [{ unknownValues: ['Secret default/values'] }, false, true],
-  [{ unknownValues: ['${DOMAIN}'] }, false, false],
+  [{ unknownValues: ['${DOMAIN}'] }, false, true],
   [{ skipped: ['postRenderers'] }, false, true],
   [{ chart: 'other' }, false, false],
 ])('a release with %j is exact: %s, and approximate for a dry run: %s', (fields, isExact, approximate) => {
@@ -125,6 +126,58 @@ test.each([
   }
   const { objects } = await scopeOf(files, { [`${APPS}/web.yaml`]: deployment('web', 2) })
   expect(objects).toMatchObject([{ base: { spec: { replicas: 1 } }, head: { spec: { replicas: 2 } }, approximate }])
+})
+
+test('a generated ConfigMap is approximate for a dry run', async () => {
+  const files = { [`${APPS}/kustomization.yaml`]: 'configMapGenerator: [{ name: a, files: [a.conf] }]' }
+  const { objects } = await scopeOf({ ...files, [`${APPS}/a.conf`]: '1' }, { [`${APPS}/a.conf`]: '2' })
+  expect(objects).toMatchObject([{ approximate: true }])
+})
+
+const NO_REVIEW = { cluster: 'home', losses: [], objects: [], notes: [] }
+
+test('the approval of one rendered loss does not cover another claim, or another size', () => {
+  const fingerprints = [claim('a'), claim('b'), claim('a', '', '1Ti')].map(
+    (lost) => withRendered(NO_REVIEW, releases, [compare([lost], []).release]).review.losses[0]?.fingerprint,
+  )
+  expect(new Set(fingerprints).size).toBe(3)
+})
+
+test.each([true, false])('a render that finds a loss replaces the guess only if it is exact: %s', (isExact) => {
+  const guessed = { kind: 'HelmRelease', name: 'photos', certain: false, detail: '', file: '', fingerprint: 'guess' }
+  const guess = { ...releases[0]!, losses: [{ fingerprint: 'guess' }] }
+  const release = { ...compare([claim('a')], []).release, isExact }
+  const { review } = withRendered({ ...NO_REVIEW, losses: [guessed] }, [guess], [release])
+  expect(review.losses.map(({ name }) => name)).toEqual(isExact ? ['a'] : ['a', 'photos'])
+})
+
+test('releases with storage come first, and need approval if a limit leaves them out', async () => {
+  const apps = (version: string, values: Files): Files =>
+    Object.fromEntries(
+      Object.entries(values).map(([name, own]) => [
+        `${APPS}/${name}.yaml`,
+        object(
+          'helm.toolkit.fluxcd.io/v2 HelmRelease',
+          name,
+          `{ chart: { spec: { chart: shared, version: ${version} } }, values: ${own} }`,
+        ),
+      ]),
+    )
+  const values = { bare: '{ controllers: {} }', maybe: '{}', wiki: '{ persistence: { enabled: true } }' }
+  const bump = async (version: string) =>
+    (await scopeOf(apps('1.0.0', values), apps(version, { ...values, added: values.wiki }))).releases
+  const scoped = await bump('2.0.0')
+  expect(scoped.map(({ after }) => after.name)).toEqual(['wiki', 'maybe', 'bare', 'added'])
+
+  const lossesOf = (...args: [typeof scoped, PreviewedRelease[], boolean]) =>
+    withRendered(NO_REVIEW, ...args).review.losses
+  const wiki = notRendered(scoped[0]!, undefined).release
+  expect(lossesOf(scoped, [], false)).toEqual([])
+  expect(lossesOf(scoped, [wiki], true)).toMatchObject([{ name: 'default/maybe', certain: false }])
+  expect(lossesOf(scoped, [{ ...wiki, problem: { reason: 'time-limit' } }], false)).toMatchObject([
+    { name: 'default/wiki' },
+  ])
+  expect(lossesOf(await bump('3.0.0'), [], true)[0]?.fingerprint).not.toBe(lossesOf(scoped, [], true)[0]?.fingerprint)
 })
 
 test('a chart in the cluster file is in the scope', async () => {

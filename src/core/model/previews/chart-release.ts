@@ -64,7 +64,13 @@ export type ChartLocation =
   | { readonly from: 'unknown'; readonly revision: string }
 
 /** Something that the engine does to a release, and a preview does not. */
-export type SkippedFeature = 'postRenderers' | 'kustomize' | 'targetCustomizations' | 'fileParameters'
+export type SkippedFeature =
+  | 'postRenderers'
+  | 'kustomize'
+  | 'targetCustomizations'
+  | 'fileParameters'
+  | 'transformers'
+  | 'application'
 
 export interface ChartRelease {
   /** Identifies the release across commits: the object or file that declares it, and its position there. */

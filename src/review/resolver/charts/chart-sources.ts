@@ -1,4 +1,5 @@
 import { type Fields, isRecord, listAt, textAt, textsAt, valueAt } from '../../../core/base/records.ts'
+import { asYaml11 } from '../../../core/gitops/documents.ts'
 import { valueAtKey } from './set-values.ts'
 import { applicationSources } from '../kinds.ts'
 import type { ChartUse } from '../model.ts'
@@ -30,7 +31,7 @@ export function valuesInText(reader: ManifestReader, name: string, text: string)
   const { documents, invalidLine } = reader.parse(text)
   const isComplete = invalidLine === undefined && !text.includes('ENC[')
   return {
-    values: documents.map(({ value }) => value).filter(isRecord),
+    values: documents.map(asYaml11).filter(isRecord),
     unread: isComplete ? [] : [{ name, content: text }],
   }
 }

@@ -128,12 +128,25 @@ interface ValuesRisk {
   readonly renamedClaim?: string | undefined
 }
 
+/** bjw-s's app-template and the charts on its library have exactly the volumes that `persistence` lists. */
+function listsItsVolumes({ chart }: ChartUse, values: Fields): boolean {
+  return (
+    chart === 'app-template' || [values, values['app-template']].some((one) => isRecord(one) && 'controllers' in one)
+  )
+}
+
+/** Whether an installation has volume claims, as far as its values tell. */
+export function chartStorage(use: ChartUse): 'likely' | 'possible' | 'none' {
+  const values = mergedValues(use.values)
+  const listsVolumes = listsItsVolumes(use, values)
+  const hasClaims = [...settingsOf(values, listsVolumes).storage.values()].some(({ state }) => state === 'claim')
+  if (hasClaims || /volumeClaimTemplate|PersistentVolumeClaim/.test(JSON.stringify(values))) return 'likely'
+  return (listsVolumes || use.stateless === true) && use.unread.length === 0 ? 'none' : 'possible'
+}
+
 function valuesRisk(before: ChartUse, after: ChartUse): ValuesRisk {
   const [oldValues, newValues] = [mergedValues(before.values), mergedValues(after.values)]
-  // bjw-s's app-template and the charts on its library have exactly the volumes that `persistence` lists.
-  const listsVolumes =
-    before.chart === 'app-template' ||
-    [oldValues, oldValues['app-template']].some((one) => isRecord(one) && 'controllers' in one)
+  const listsVolumes = listsItsVolumes(before, oldValues)
   const [old, now] = [settingsOf(oldValues, listsVolumes), settingsOf(newValues, listsVolumes)]
   const disabledAbove = ({ disabled }: Settings, path: string): string | undefined =>
     disabled.find((parent) => path.startsWith(`${parent}.`))

@@ -35,7 +35,7 @@ export function localChart(
   // A `--set` of a list item is not applied to the values.
   const hasAllValues = layers.unread.length === 0 && !/\[\d+\]":/.test(JSON.stringify(installation.values))
   const build = (path: string): Build => {
-    if (reader.text(path)?.includes('{{') !== true) return reader.manifest(path)
+    if (reader.text(path)?.includes('{{') !== true) return reader.manifest(path, 'helm')
     const unrendered = template(reader, path, values, scope)
     if (!maySync(reader, path, input.helpers)) return unrendered
     const unresolved = unrendered.unresolved.map((one) => ({ ...one, mayHoldData: true, maySync: true }))
