@@ -8,15 +8,16 @@ import { limitChanges, type ObjectChange } from '../../src/core/model/previews/o
 import { type ObjectsPreview, PREVIEW_LIMITS } from '../../src/core/model/previews/preview.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { clusterFile, pickFile, yamlNames } from '../../src/core/spec/layout.ts'
-import { type PreviewScope, previewScope } from '../../src/review/preview-scope.ts'
-import { compareRendered, type ComparedRelease, notRendered } from '../../src/review/rendered-release.ts'
+import { type PreviewScope, previewScope, type ScopedRelease } from '../../src/review/preview-scope.ts'
+import { compareRendered, type ComparedRelease, isComplete, notRendered } from '../../src/review/rendered-release.ts'
 import { ManifestCache, ReviewParser } from '../../src/review/resolver/cache.ts'
 import type { RepositoryChange } from '../../src/review/review-manifests.ts'
 import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
 import type { Log } from '../../src/ports/log.ts'
 import { redact } from '../../src/secrets/redact.ts'
 import { chartCache } from '../clients/charts/cache.ts'
-import { type ChartFiles, renderChange } from '../clients/charts/render.ts'
+import { type ChartFiles, renderChange, type RenderContext } from '../clients/charts/render.ts'
+import type { Rejection } from '../clients/charts/template.ts'
 import { createDialer } from '../clients/dial.ts'
 import { systemClock } from '../clients/system-clock.ts'
 import { dryRunObjects } from '../cluster/dry-run.ts'
@@ -45,7 +46,7 @@ export interface ObjectsSite {
   readonly runner?: SiteRunner | undefined
   /** A user started it, so `helm` may come from `PATH` and run without a memory limit. */
   readonly isTrusted?: boolean
-  /** The result goes only to that user's terminal, so every release is rendered. */
+  /** The result goes only to that user's terminal, so every release is rendered, and helm's messages are logged. */
   readonly isLocal?: boolean
   readonly clock: Clock
   readonly log: Pick<Log, 'warn'>
@@ -129,7 +130,7 @@ async function renderReleases(
   scope: PreviewScope,
   spec: ClusterSpec | undefined,
   request: ObjectsRequest,
-  { runner, isTrusted = false, isLocal = false, clock }: ObjectsSite,
+  { runner, isTrusted = false, isLocal = false, clock, log }: ObjectsSite,
   signal: AbortSignal,
 ): Promise<readonly ComparedRelease[]> {
   const { engine, releases } = scope
@@ -149,15 +150,43 @@ async function renderReleases(
   const compared: ComparedRelease[] = []
   for (const release of isLocal ? releases : releases.slice(0, PREVIEW_LIMITS.releases)) {
     signal.throwIfAborted()
-    const rendered =
-      monotonicNow(clock) < deadline ? await renderChange(context, release, request.chartFiles) : undefined
-    if (rendered === undefined) compared.push(notRendered(release, { reason: 'time-limit' }))
-    else if ('failure' in rendered) {
-      const { failure: reason, side, location } = rendered
-      compared.push(notRendered(release, { reason, side: side === 'before' ? 'base' : 'head', location }))
-    } else compared.push(compareRendered(engine, release, rendered))
+    compared.push(
+      monotonicNow(clock) < deadline
+        ? await renderRelease(context, engine, release, request.chartFiles, isLocal ? log : undefined)
+        : notRendered(release, { reason: 'time-limit' }),
+    )
   }
   return compared
+}
+
+/** @param terminal - Gets helm's message, which must not reach a result or a runner's log. */
+async function renderRelease(
+  context: RenderContext,
+  engine: PreviewScope['engine'],
+  release: ScopedRelease,
+  files: ObjectsRequest['chartFiles'],
+  terminal: ObjectsSite['log'] | undefined,
+): Promise<ComparedRelease> {
+  const rejections: Rejection[] = []
+  const rendered = await renderChange({ ...context, onRejected: (one) => rejections.push(one) }, release, files)
+  if (!('failure' in rendered)) return compareRendered(engine, release, rendered)
+  const { failure: reason, side, location } = rendered
+  const { before, after, name } = release
+  const [rejection] = rejections
+  const secrets = [before, after].flatMap((one) => one?.secrets ?? []).toSorted((a, b) => b.length - a.length)
+  const message = secrets.reduce((text, secret) => text.replaceAll(secret, '(hidden)'), rejection?.message ?? '')
+  for (const line of redact(message).split('\n')) if (line.trim() !== '') terminal?.warn(`helm, for ${name}: ${line}`)
+  const isCertain =
+    side === 'after' &&
+    rejection?.isCertain === true &&
+    isComplete(after) &&
+    (before === undefined || !('failure' in (await renderChange(context, { before, after: undefined }, files))))
+  return notRendered(release, {
+    reason,
+    side: side === 'before' ? 'base' : 'head',
+    location,
+    ...(isCertain && { isCertain }),
+  })
 }
 
 async function dryRun(

@@ -19,6 +19,7 @@ export interface Renders {
   readonly versions: { readonly before?: string | undefined; readonly after?: string | undefined }
   readonly unstable: ReadonlySet<string>
   readonly unchangedSecrets?: readonly Fields[]
+  readonly hasSchema?: true | undefined
 }
 
 export interface ComparedRelease {
@@ -45,12 +46,16 @@ export function compareRendered(engine: EngineName, scoped: ScopedRelease, rende
     before &&
     renderedLosses(engine, { release: before, objects: renders.before }, { release: after, objects: renders.after })
   const gaps = gapNotes(scoped.name, sides)
+  const unchecked = [
+    ...gaps,
+    ...(renders.hasSchema ? [`The values of \`${scoped.name}\` are not checked against its chart's schema`] : []),
+  ]
   const { before: old, after: now } = renders.versions
   const release: PreviewedRelease = {
     ...notRendered(scoped, undefined).release,
     versions: old && now && old !== now ? { before: old, after: now } : undefined,
     losses: limitLosses(scoped.name, lost?.losses ?? []),
-    notes: [...(lost?.notes ?? []).slice(0, PREVIEW_LIMITS.notes - gaps.length), ...gaps].map(cut),
+    notes: [...(lost?.notes ?? []).slice(0, PREVIEW_LIMITS.notes - unchecked.length), ...unchecked].map(cut),
     // With another name, namespace or chart the engine may uninstall the release, which deletes claims that render alike.
     isExact: gaps.length === 0 && sides.every((side) => isSameJson(identityOf(side), identityOf(after))),
   }
@@ -70,7 +75,8 @@ export function compareRendered(engine: EngineName, scoped: ScopedRelease, rende
 }
 
 /** The release is rendered from everything that the engine would use. */
-const isComplete = ({ skipped, unknownValues }: ChartRelease): boolean => skipped.length + unknownValues.length === 0
+export const isComplete = ({ skipped, unknownValues }: ChartRelease): boolean =>
+  skipped.length + unknownValues.length === 0
 
 const identityOf = ({ name, namespace, chart }: ChartRelease): readonly string[] => [name, namespace, chart]
 

@@ -12,6 +12,7 @@ import { Problem } from '../core/base/problem.ts'
 import type { Facts } from '../core/model/facts.ts'
 import type { ClusterSpec, EngineName, Repository } from '../core/spec/cluster-spec.ts'
 import { type BundleChange, compareBundles } from './compare/bundle.ts'
+import { buildFailures } from './compare/build-failures.ts'
 import { compareComponents } from './compare/components.ts'
 import { compareInDetail } from './compare/manifest-fields.ts'
 import { compareExisting, type ExistingChanges } from './compare/existing.ts'
@@ -77,10 +78,21 @@ export async function reviewManifests(
       compareExisting(context, cluster, was, is),
     )
     const { losses, objects, notes } = combineChanges([managed ?? NO_CHANGES, existing])
-    const { problems = [] } = existing
+    const { problems: unbuildable, warnings } = buildFailures(
+      resolved.filter(({ target }) => target !== managed?.abandoned),
+    )
+    const problems = [...(existing.problems ?? []), ...unbuildable]
     const engine = managed?.engine ?? (was ?? is)?.engine
     if (engine === undefined) continue
-    const review = { cluster, engine, objects, losses, notes, ...(problems.length > 0 && { problems }) }
+    const review = {
+      cluster,
+      engine,
+      objects,
+      losses,
+      notes,
+      ...(problems.length > 0 && { problems }),
+      ...(warnings.length > 0 && { warnings }),
+    }
     reviewed.push({ review, resolved, spec: managed?.spec })
   }
   return (await addWarnings(shared, reviewed, change.loadFacts)).filter(
@@ -89,12 +101,19 @@ export async function reviewManifests(
   )
 }
 
+interface ManagedChanges extends ManifestChanges {
+  readonly engine: EngineName
+  readonly spec: ClusterSpec | undefined
+  /** The old target, if the apps directory moves. What remains there need not build. */
+  readonly abandoned: SyncTarget | undefined
+}
+
 /** The changes in a cluster whose engine Slipway installed. `undefined` if it has none. */
 async function compareManaged(
   context: ReviewContext,
   cluster: string,
   texts: Readonly<Record<'before' | 'after', ReadonlyMap<string, string>>>,
-): Promise<(ManifestChanges & { readonly engine: EngineName; readonly spec: ClusterSpec | undefined }) | undefined> {
+): Promise<ManagedChanges | undefined> {
   const old = syncOf(cluster, texts.before, context.repository)
   if (old === undefined || old.spec?.lifecycle === 'destroy') return undefined
   // Without a valid spec with an engine the bundle is not rendered again, so the engine keeps syncing the same directory.
@@ -109,7 +128,8 @@ async function compareManaged(
   )
   const units = await context.before.read(now.spec ? removedUnitFiles(now.spec, context.before.files.keys()) : [])
   const components = { ...compareComponents(old.spec, now.spec, now.file, units), objects: [] }
-  return { ...combineChanges([resolved, components]), engine: old.target.engine, spec: now.spec }
+  const abandoned = old.target.directory === now.target.directory ? undefined : old.target
+  return { ...combineChanges([resolved, components]), engine: old.target.engine, spec: now.spec, abandoned }
 }
 
 function readExisting(repository: RepositoryFiles, paths: readonly string[]): Promise<ReadonlyMap<string, string>> {

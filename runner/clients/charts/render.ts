@@ -39,6 +39,8 @@ export interface RenderedChange {
   readonly unstable: ReadonlySet<string>
   /** For `compareObjects` too: an object that differs may repeat their values. */
   readonly unchangedSecrets: readonly KubeObject[]
+  /** The new chart has a schema for its values, which is not checked. */
+  readonly hasSchema?: true | undefined
 }
 
 /**
@@ -89,6 +91,7 @@ export async function renderChange(
       versions: { before: before && versionOf(before.chart), after: after && versionOf(after.chart) },
       unstable: unstableFields(objects, await parse(context, again, differing(again, after))),
       unchangedSecrets: await parse(context, after, secrets),
+      hasSchema: [...(after?.chart.keys() ?? [])].some((path) => SCHEMA.test(path)) || undefined,
     }
   } catch (error) {
     if (!(error instanceof RenderError)) throw error
@@ -98,6 +101,7 @@ export async function renderChange(
   }
 }
 
+const SCHEMA = /(?:^|\/)values\.schema\.json$/
 const SECRET = /^kind: +["']?Secret\b/m
 
 interface Rendered {

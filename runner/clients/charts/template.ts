@@ -19,6 +19,15 @@ export interface TemplateOptions extends Limits {
   readonly kubernetesVersion?: string | undefined
   /** What the cluster serves, as `group/version`. */
   readonly apiVersions?: readonly string[] | undefined
+  /** Called if helm refuses the chart or its values. This is separate from the result, which is published. */
+  readonly onRejected?: ((rejection: Rejection) => void) | undefined
+}
+
+export interface Rejection {
+  /** Helm's own. It can quote values, so it is only for the terminal of the user who owns them. */
+  readonly message: string
+  /** The template fails in any cluster. */
+  readonly isCertain: boolean
 }
 
 /** Each thread and each malloc arena takes address space. */
@@ -57,7 +66,27 @@ export async function template(options: TemplateOptions, chart: Chart, release: 
   if (result.output.length > MAX_OUTPUT_BYTES) throw new RenderError('too-large')
   if (result.exit === 0) return result.output.toString()
   if (OUT_OF_MEMORY_EXITS.includes(result.exit)) throw new RenderError('memory')
-  throw new RenderError('template', failedFile(result.message, chart))
+  const location = failedFile(result.message, chart)
+  const isCertain = location !== undefined && !dependsOnCluster(chart, location.replace(/:\d+$/, ''))
+  options.onRejected?.({ message: result.message, isCertain })
+  throw new RenderError('template', location)
+}
+
+const ASKS_CLUSTER = /\blookup\s|\.Capabilities\b|\.Release\.Is(?:Install|Upgrade)\b/
+
+/** True if a template asks about the cluster, or includes a helper that does so and can fail. */
+function dependsOnCluster(chart: Chart, file: string): boolean {
+  const text = chart.get(file)?.toString() ?? ''
+  const helpers = [...chart]
+    .filter(([path]) => /(?:^|\/)_[^/]*$|\.tpl$/.test(path))
+    .flatMap(([, content]) =>
+      content
+        .toString()
+        .split(/\bdefine\s+(?=")/)
+        .slice(1),
+    )
+    .filter((helper) => ASKS_CLUSTER.test(helper) && /\b(?:fail|required)\b/.test(helper))
+  return ASKS_CLUSTER.test(text) || helpers.some((helper) => text.includes(helper.slice(0, helper.indexOf('"', 1) + 1)))
 }
 
 /** Every supported version of Kubernetes serves these. */

@@ -36,7 +36,7 @@ export const diff: CommandSpec<{
     '{ base: string, problems: Problem[], clusters: { cluster: string, losses: DataLoss[], objects: ManifestChange[], notes: string[], warnings?: Problem[], bundle: { path: string, change: string, diff?: string }[], preview?: ObjectsPreview }[] }',
   exits: {
     0: 'no differences',
-    1: 'error, or the cluster would reject an object',
+    1: 'error, the change cannot be built or rendered, or the cluster would reject an object',
     2: 'there are differences, or changes that could not be compared',
   },
   async run({ options, args, globals, terminal, print, printError, json }) {

@@ -1,4 +1,4 @@
-import { type Document, type Scalar, visit } from 'yaml'
+import { type Document, isAlias, type Scalar, visit } from 'yaml'
 import { type Fields, getOwn, isRecord, listAt, textAt, valueAt } from '../base/records.ts'
 import { boundedDocuments } from '../base/yaml-documents.ts'
 import { toStrictYaml } from './lenient-yaml.ts'
@@ -10,6 +10,8 @@ interface ParsedDocument {
   /** Set if YAML 1.1 reads it differently. Use {@link asYaml11}. */
   readonly yaml11?: unknown
   readonly line: number
+  /** Of the first key that a mapping has twice. */
+  readonly duplicateKeyLine?: number | undefined
 }
 
 /** A document as Helm, Argo CD and Fleet read it, for which an unquoted `no` or `off` is false. */
@@ -20,6 +22,8 @@ export interface ParsedFile {
   readonly documents: readonly ParsedDocument[]
   /** The line of the first document that cannot be parsed. */
   readonly invalidLine?: number
+  /** Go's YAML libraries are certain to refuse that document too. */
+  readonly isMalformed?: true | undefined
   /** The file exceeds an input limit and was not parsed. */
   readonly oversized?: true
   /** The size of the documents with their aliases expanded: roughly how many values, and their length as JSON. */
@@ -41,7 +45,32 @@ export function parseManifest(text: string): ParsedFile {
   if (parsed.invalidLine === undefined || parsed.oversized) return parsed
   const strict = toStrictYaml(text)
   const repaired = strict === text ? parsed : parseStrictly(strict)
-  return repaired.invalidLine === undefined ? repaired : parsed
+  return repaired.oversized ? { ...parsed, isMalformed: undefined } : repaired
+}
+
+/** The parser's other errors include some for text that Go's libraries accept. */
+const CERTAIN_ERRORS: ReadonlySet<string> = new Set([
+  'BAD_DQ_ESCAPE',
+  'BAD_INDENT',
+  'BAD_SCALAR_START',
+  'BLOCK_AS_IMPLICIT_KEY',
+  'MISSING_CHAR',
+  'MULTILINE_IMPLICIT_KEY',
+  'TAB_AS_INDENT',
+  'UNEXPECTED_TOKEN',
+])
+
+/** The position of the first alias that has no anchor before it. */
+function danglingAlias(document: Document): number | undefined {
+  const anchors = new Set<string | undefined>()
+  let position: number | undefined
+  visit(document, {
+    Node(_key, node) {
+      if (!isAlias(node)) anchors.add(node.anchor)
+      else if (!anchors.has(node.source)) position ??= node.range?.[0]
+    },
+  })
+  return position
 }
 
 function parseStrictly(text: string): ParsedFile {
@@ -49,6 +78,7 @@ function parseStrictly(text: string): ParsedFile {
   if ('exceeded' in read) return OVERSIZED
   const documents: ParsedDocument[] = []
   let invalidLine: number | undefined
+  let isMalformed = false
   let [offset, line] = [0, 1]
   const lineAt = (position: number): number => {
     for (; offset < position; offset += 1) if (text[offset] === '\n') line += 1
@@ -57,6 +87,7 @@ function parseStrictly(text: string): ParsedFile {
   // Most files have neither, and visiting every node is slow.
   const mayHaveGoIntegers = /[\s[{,+-](?:0[\dbox]|\d+_)/i.test(text)
   const mayHaveBooleans = /(?<![\w./-])(?:y|n|yes|no|on|off)(?![\w./-])/i.test(text)
+  const hasMergeKeys = text.includes('<<')
   for (const document of read.documents) {
     // The last of two equal keys wins in a kustomization, in Helm values, and in Argo CD's plain directories.
     const error = document.errors.find(({ code }) => code !== 'DUPLICATE_KEY')
@@ -67,9 +98,18 @@ function parseStrictly(text: string): ParsedFile {
       if (mayHaveGoIntegers) retype(document, goInteger)
       const values = items()
       const others = mayHaveBooleans && retype(document, yaml11Boolean) ? items() : []
-      for (const [at, value] of values.entries()) documents.push({ value, yaml11: others[at], line: start })
+      // Kustomize rewrites a mapping with merge keys, and the items of a list share one document.
+      const duplicate = values.length === 1 && !hasMergeKeys ? document.errors[0]?.pos[0] : undefined
+      const duplicateKeyLine = duplicate === undefined ? undefined : lineAt(duplicate)
+      for (const [at, value] of values.entries())
+        documents.push({ value, yaml11: others[at], line: start, duplicateKeyLine })
     } catch {
-      invalidLine ??= start
+      if (invalidLine !== undefined) continue
+      const alias = error === undefined ? danglingAlias(document) : undefined
+      invalidLine = alias === undefined ? start : lineAt(alias)
+      // Go stops reading where a document that starts indented, or in brackets, ends.
+      const isPlain = /[\w"'-]/.test(text.charAt(text.lastIndexOf('\n', document.contents?.range[0]) + 1))
+      isMalformed = alias !== undefined || (isPlain && CERTAIN_ERRORS.has(error?.code ?? ''))
     }
   }
   // The YAML library builds quoted strings by concatenation, at 32 bytes a character. A copy through JSON is compact.
@@ -79,6 +119,7 @@ function parseStrictly(text: string): ParsedFile {
   return {
     documents: JSON.parse(json) as ParsedFile['documents'],
     ...(invalidLine !== undefined && { invalidLine }),
+    ...(isMalformed && { isMalformed }),
     values,
     characters: json.length,
   }

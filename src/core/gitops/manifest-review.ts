@@ -39,7 +39,7 @@ export interface ManifestReview extends ManifestChanges {
   readonly cluster: string
   /** Absent if the review failed as a whole. */
   readonly engine?: EngineName
-  /** Files that would stop the user's own engine from syncing. */
+  /** What would stop the engine from syncing a directory or a release. They fail the check. */
   readonly problems?: readonly FileProblem[]
   /** Mistakes that the change introduces. They do not fail the check. */
   readonly warnings?: readonly FileProblem[]

@@ -1,5 +1,6 @@
 // Joins the review of manifests, which guesses what a chart does, with what a runner has rendered.
 import { digest } from '../base/canonical.ts'
+import type { FileProblem } from '../base/problem.ts'
 import {
   type ObjectsPreview,
   PREVIEW_LIMITS,
@@ -68,7 +69,26 @@ export function withRendered(
     return storage !== 'none' && (release === undefined ? isLimited : release.problem?.reason === 'time-limit')
   })
   const losses = [...rendered, ...standing, ...leftOut.map(leftOutLoss)]
-  return { review: { ...review, losses, notes }, superseded }
+  const broken = guesses.flatMap((guess) => {
+    const problem = releases.find(({ id }) => id === guess.id)?.problem
+    return problem?.isCertain === true ? unrenderable(guess, problem.location) : []
+  })
+  const problems = [...(review.problems ?? []), ...broken]
+  return { review: { ...review, losses, notes, ...(problems.length > 0 && { problems }) }, superseded }
+}
+
+function unrenderable({ name, file, line }: ReleaseGuess, location: string | undefined): FileProblem {
+  // The location comes from a runner.
+  const at = location !== undefined && /^[\w./:-]{1,200}$/.test(location) ? ` in \`${location}\`` : ''
+  return {
+    code: 'manifests.unrenderable',
+    what: `with this change, \`helm template\` fails for the release \`${name}\`${at}`,
+    remedy: "Correct the values or the chart. `slipway diff` shows helm's message.",
+    retry: 'never',
+    file,
+    line,
+    column: 1,
+  }
 }
 
 function leftOutLoss({ id, name, file, revision }: ReleaseGuess): DataLoss {
@@ -80,9 +100,14 @@ function isGuessed(loss: DataLoss, { losses }: ReleaseGuess): boolean {
   return !loss.certain && losses.some((fields) => isSameJson(loss, { ...loss, ...fields }))
 }
 
-/** A result for other inputs. Its losses stand until the next result, and it disproves no guess. */
+/** A result for other inputs. Its losses stand until the next result, and it disproves no guess and fails no check. */
 export function asOutdated(result: ObjectsPreview): ObjectsPreview {
-  return { ...result, releases: result.releases.map((release) => ({ ...release, isExact: false })) }
+  const releases = result.releases.map(({ problem, ...release }) => ({
+    ...release,
+    ...(problem && { problem: { ...problem, isCertain: undefined } }),
+    isExact: false,
+  }))
+  return { ...result, releases }
 }
 
 /**

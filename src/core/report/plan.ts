@@ -461,6 +461,7 @@ function explainOrder(plan: PlanView, durations: StepDurations): string {
 }
 
 function nextLine(input: ClusterPlanReport, noun: string): string {
+  if ((input.manifests?.problems?.length ?? 0) > 0) return 'fix what would stop the GitOps engine, and push again.'
   const line = [...stepsBeforeMerge(input), nextAfterApproval(input, noun)].join(' Then ')
   return (input.manifests?.losses.length ?? 0) > 0 && input.next.kind !== 'fork' && input.next.kind !== 'blocked'
     ? `review the deletions above. Once the check passes, ${line}`

@@ -6,6 +6,7 @@ import { groupKind, isSameJson } from '../../core/gitops/documents.ts'
 import { ENGINE_RULES } from '../resolver/engines.ts'
 import { applicationSources, dataAnchors, deletesItsObjects, lossOf, storageSize } from '../resolver/kinds.ts'
 import type { ChartUse, ManifestObject, ResolvedManifests, UnresolvedInput } from '../resolver/model.ts'
+import { refusedFiles } from './build-failures.ts'
 
 export const NO_CHANGES: ManifestChanges = { losses: [], objects: [], notes: [] }
 
@@ -28,17 +29,22 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
   // A file that cannot be read may still hold its objects. Those with data need approval all the same.
   const isHidden = (object: ManifestObject): boolean => OPAQUE_EDITS.has(obstacleOf(object)?.reason ?? 'missing')
 
+  const refused = refusedFiles(before, after)
+  const isRefused = (object: ManifestObject | undefined): boolean =>
+    object !== undefined && refused.has(obstacleOf(object)?.name ?? '')
+
   const losses = before.objects.flatMap((object): readonly DataLoss[] => {
     const lost = lossOf(object.body)
     if (lost === undefined) return []
     if (deleted.has(object)) {
-      if (isOnlyPointer(object)) return []
+      if (isOnlyPointer(object) || isRefused(object)) return []
       const obstacle = obstacleOf(object)
       return [
         obstacle === undefined ? loss(object, true, `with ${lost}`) : loss(object, false, describeInput(obstacle)),
       ]
     }
     const container = deletedContainer(object)
+    if (isRefused(container)) return []
     const obstacle = container && isHidden(container) ? obstacleOf(container) : undefined
     if (obstacle !== undefined) return [loss(object, false, describeInput(obstacle))]
     if (container !== undefined) return [loss(object, true, `with ${lost}, because its namespace or CRD is deleted`)]
@@ -70,7 +76,11 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     ...before.objects.flatMap((object) => revisionNotes(object, now.objects.get(object.id))),
     ...repaired.map(({ name }) => `\`${name}\` was invalid before this change, so removals from it are not listed`),
   ]
-  return { losses: [...losses, ...unresolvedLosses(old, now)], objects, notes: [...new Set(notes)] }
+  return {
+    losses: [...losses, ...unresolvedLosses(old, now, (input) => isRefused(old.objects.get(input.owner?.id ?? '')))],
+    objects,
+    notes: [...new Set(notes)],
+  }
 }
 
 /** Joins comparisons that may overlap. The first one to mention an object describes it. */
@@ -239,10 +249,11 @@ function isForced({ body, owner }: ManifestObject, now: Index): boolean {
 /** Edits to these cannot be reviewed. A new version of a remote base or a chart is an ordinary upgrade. */
 const OPAQUE_EDITS: ReadonlySet<UnresolvedInput['reason']> = new Set(['unread', 'template', 'invalid', 'link'])
 
-function unresolvedLosses(old: Index, now: Index): readonly DataLoss[] {
+function unresolvedLosses(old: Index, now: Index, isRefused: (input: UnresolvedInput) => boolean): readonly DataLoss[] {
   const revisions = new Set([...now.inputs.values()].map(({ revision, scope }) => canonical([revision, scope])))
   return [...old.inputs.values()].flatMap((input) => {
     const successor = now.inputs.get(inputKey(input))
+    if (successor === undefined && isRefused(input)) return []
     const risk = input.chart && successor?.chart && chartRisk(input.chart, successor.chart)
     if (risk !== undefined) {
       const name = [input.chart?.namespace, input.chart?.releaseName].filter(Boolean).join('/')

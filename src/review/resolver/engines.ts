@@ -5,6 +5,7 @@ import { chartIdentity } from './charts/chart-sources.ts'
 import { fleetBundle, fleetLocation } from './charts/locations.ts'
 import { asYaml11, groupKind, mergePatch } from '../../core/gitops/documents.ts'
 import { kustomizationIn, kustomize, transform } from './kustomize.ts'
+import { checkDuplicates } from './kustomize-errors.ts'
 import { type Installation, localChart, template } from './charts/local-chart.ts'
 import { type Build, concatBuilds, unresolvedBuild } from './model.ts'
 import {
@@ -84,11 +85,13 @@ const flux: EngineRules = {
       if (kustomization !== undefined) entries.set(kustomization, 'kustomization')
       else if (/\.ya?ml$/.test(path) && isPresent(path)) entries.set(path, 'manifest')
     }
-    return concatBuilds(
+    const build = concatBuilds(
       [...entries].map(([path, type]) =>
         type === 'manifest' ? reader.manifest(path, 'kustomize') : kustomize(reader, path),
       ),
     )
+    checkDuplicates(reader, build.resources)
+    return build
   },
   retains: (object) => fluxMark(object, 'prune', 'disabled') || fluxMark(object, 'reconcile', 'disabled'),
   forces: (object) => fluxMark(object, 'force', 'enabled'),

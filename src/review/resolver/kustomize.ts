@@ -1,9 +1,10 @@
 import { digest } from '../../core/base/canonical.ts'
-import { type Fields, isRecord, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
+import { type Fields, isRecord, isSet, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
 import { kustomizeChart } from './charts/chart-sources.ts'
 import { asYaml11, groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
 import { imageOverride, withImages } from './images.ts'
 import { isClusterScoped } from './kinds.ts'
+import { checkDuplicates, checkFields, checkPatch, FIELD_NAMES, rejectMissing } from './kustomize-errors.ts'
 import { labelSettings, withLabels } from './labels.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
 import { applyPatch, selector, withBody, withScope } from './patches.ts'
@@ -54,26 +55,21 @@ function buildKustomization(reader: ManifestReader, file: string, parents: reado
   ) {
     const reason = parsed === undefined ? 'unread' : 'invalid'
     const line = parsed?.invalidLine ?? 1
+    if (parsed !== undefined && first === undefined) reader.rejectMalformed(file, parsed)
     return concatBuilds([input, unresolvedBuild({ reason, name: file, line, revision: reader.revision(file) })])
   }
   const kustomization = { fields: withFieldNames(asYaml11(first)), file, directory: directoryOf(file) }
   const { fields } = kustomization
+  checkFields(reader, kustomization)
   const chain = [...parents, file]
   const included = [...textsAt(fields, 'resources'), ...textsAt(fields, 'bases')].map((entry) =>
     include(reader, kustomization, entry, chain, EMPTY_BUILD),
   )
   const own = concatBuilds([...included, generated(reader, kustomization)])
+  checkDuplicates(reader, [...input.resources, ...own.resources], file)
   const resources = own.resources.map((one) => ({ ...one, via: [...one.via, file] }))
   return transform(reader, kustomization, concatBuilds([input, { ...own, resources }]), chain)
 }
-
-const FIELD_NAMES = new Map(
-  `resources bases components namespace namePrefix nameSuffix patches patchesStrategicMerge patchesJson6902
-  configMapGenerator secretGenerator helmCharts generators transformers replacements labels commonLabels
-  commonAnnotations images replicas`
-    .split(/\s+/)
-    .map((name) => [name.toLowerCase(), name]),
-)
 
 /** Kustomize ignores the case of a kustomization's keys. */
 function withFieldNames(fields: unknown): Fields {
@@ -85,11 +81,12 @@ const REMOTE = /^(?:[a-z][a-z0-9+]*:\/\/|git::|[\w.-]+@[\w.-]+:|(?:github\.com|g
 
 function include(
   reader: ManifestReader,
-  { file, directory }: Kustomization,
+  at: Kustomization,
   entry: string,
   chain: readonly string[],
   input: Build,
 ): Build {
+  const { file, directory } = at
   reader.spend(1)
   if (REMOTE.test(entry)) {
     const remote = unresolvedBuild({ reason: 'remote', name: unversioned(entry), file, revision: digest(entry) })
@@ -99,6 +96,8 @@ function include(
   if (path !== undefined && reader.isFile(path)) return concatBuilds([input, reader.manifest(path, 'kustomize')])
   const nested = path === undefined ? undefined : kustomizationIn(reader, path)
   if (nested !== undefined) return kustomize(reader, nested, chain, input)
+  // Flux and Argo CD can be told to ignore those of their own components that are missing.
+  if (chain.length > 0) rejectMissing(reader, at, entry)
   return concatBuilds([input, unresolvedBuild({ reason: 'missing', name: path ?? entry, file, mayHoldData: false })])
 }
 
@@ -166,6 +165,8 @@ function patch(reader: ManifestReader, at: Kustomization, input: Build, entries:
     if (parsed === undefined || parsed.invalidLine !== undefined) {
       const reason = reader.isFile(path) ? (parsed === undefined || parsed.oversized ? 'unread' : 'invalid') : 'missing'
       const unknown = { name: path, file: at.file, revision: reader.revision(path), mayHoldData: reason === 'unread' }
+      if (reason === 'missing') rejectMissing(reader, at, textAt(entry, 'path'))
+      else if (parsed !== undefined && inline === '') reader.rejectMalformed(path, parsed)
       // A patch that was not read may rename or delete anything.
       const marks = reason === 'unread' ? [unknown.revision] : []
       const resources = build.resources.map((one) => ({ ...one, transformers: [...one.transformers, ...marks] }))
@@ -175,6 +176,7 @@ function patch(reader: ManifestReader, at: Kustomization, input: Build, entries:
       // Kustomize converts a JSON patch with Kubernetes' YAML library.
       const value = Array.isArray(document.value) ? asYaml11(document) : document.value
       reader.spend((build.resources.length + build.unresolved.length) * (Array.isArray(value) ? value.length : 1))
+      checkPatch(reader, at, build, value, entry)
       build = applyPatch(build, value, entry)
     }
   }
@@ -257,11 +259,14 @@ function markTransformers(reader: ManifestReader, { fields, directory }: Kustomi
         }))
     })
   const all = [...transformers, ...replacements]
-  if (all.length === 0) return build
+  const isApproximate = ['transformers', 'replacements', 'configurations', 'vars'].some((key) =>
+    isSet(valueAt(fields, key)),
+  )
+  if (!isApproximate) return build
   reader.spend(all.length * build.resources.length)
   const resources = build.resources.map((one) => {
     const ids = all.filter(({ selects }) => selects(one)).map(({ id }) => id)
-    return ids.length === 0 ? one : { ...one, transformers: [...one.transformers, ...ids] }
+    return { ...one, isApproximate, transformers: [...one.transformers, ...ids] }
   })
   return { ...build, resources }
 }

@@ -141,6 +141,17 @@ export interface UnresolvedInput {
   readonly owner?: Pick<Owner, 'id' | 'release'>
 }
 
+/** Something for which the engine is certain to refuse a whole directory. */
+export interface BuildError {
+  readonly reason: 'syntax' | 'missing' | 'unknown-field' | 'duplicate-object' | 'duplicate-key' | 'patch'
+  /** A clause that quotes names and paths, never values. */
+  readonly what: string
+  readonly file: string
+  readonly line: number
+  /** What is missing. */
+  readonly path?: string
+}
+
 export interface ResolvedManifests {
   /** Every file that the engine reads: manifests, kustomizations, patches and generator inputs. Sorted. */
   readonly files: readonly string[]
@@ -148,6 +159,8 @@ export interface ResolvedManifests {
   readonly manifests: readonly string[]
   readonly objects: readonly ManifestObject[]
   readonly unresolved: readonly UnresolvedInput[]
+  /** Each with the synced directory that it breaks. */
+  readonly errors: readonly (BuildError & { readonly directory: string })[]
   /** What was not followed because of the target's `within`. It is only compared. */
   readonly outside: readonly unknown[]
   /** The target's root object, if it is among the objects that it syncs. */
@@ -159,6 +172,9 @@ export interface Resource extends Pick<ManifestObject, 'file' | 'line' | 'via' |
   /** Its earlier names and namespaces, which patches may still use. */
   readonly aliases: readonly { readonly name: string; readonly namespace: string }[]
   readonly generator?: Generator
+  /** A transformer, replacement or patch that is not evaluated may have changed it. */
+  readonly isApproximate?: true
+  readonly duplicateKeyLine?: number
 }
 
 /** The entry of `configMapGenerator` or `secretGenerator` that creates an object. */

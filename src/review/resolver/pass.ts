@@ -8,6 +8,7 @@ import { ENGINE_RULES } from './engines.ts'
 import { assumedRoot, assumedNames, type ExistingTarget, rootId } from './existing-root.ts'
 import { isClusterScoped, lossOf } from './kinds.ts'
 import { transform } from './kustomize.ts'
+import { duplicateKeys } from './kustomize-errors.ts'
 import { localChart } from './charts/local-chart.ts'
 import {
   type Build,
@@ -42,6 +43,7 @@ interface Pass extends ReleaseContext {
   /** Flux Kustomizations whose source was not known when they were found. */
   readonly sourceless: Set<ManifestObject>
   readonly unresolved: UnresolvedInput[]
+  readonly errors: ResolvedManifests['errors'][number][]
   /** See {@link rootId}. The first tasks stand for that object, so it is not followed again. */
   readonly rootId: string | undefined
 }
@@ -99,6 +101,7 @@ function newPass(reader: ManifestReader, target: SyncTarget): Pass {
     declaredSources: new Set(),
     sourceless: new Set(),
     unresolved: [],
+    errors: [],
     config: new ConfigData(reader),
     rootId: root && rootId({ ...target, root }),
   }
@@ -160,6 +163,10 @@ function finish(pass: Pass, { directories, outside }: Run, links: Links): Resolv
     manifests: [...manifests].sort(),
     objects: [...pass.objects.values()],
     unresolved,
+    // What is missing may be behind a link.
+    errors: pass.errors.filter(
+      ({ path }) => path === undefined || reachedLinks(pass.reader, links, [path]).length === 0,
+    ),
     outside,
   }
 }
@@ -180,7 +187,11 @@ function runSync(pass: Pass, task: Task): readonly Task[] {
     )
     return []
   }
+  const known = reader.errors.length
   const build = reader.reuse(JSON.stringify([sync, file]), () => buildSource(reader, sync, file))
+  if (isBuiltAsWritten(sync, build))
+    for (const error of [...reader.errors.slice(known), ...duplicateKeys(build)])
+      pass.errors.push({ ...error, directory: sync.directory })
   // A directory may hold its own variables.
   if (sourcesOf(task).length > 0)
     for (const one of build.resources) {
@@ -212,6 +223,13 @@ function runSync(pass: Pass, task: Task): readonly Task[] {
   return parents
     .filter((object) => !pass.sourceless.has(object))
     .flatMap((object) => nestedSyncs(object, pass).map((one) => ({ sync: one, parent: object })))
+}
+
+/** An Argo CD plugin may prepare the files first, and Fleet adds the objects of a bundle's chart to its kustomization. */
+function isBuiltAsWritten({ engine, options }: NestedSync, { unresolved }: Build): boolean {
+  return engine === 'fleet'
+    ? unresolved.every(({ reason }) => reason !== 'chart')
+    : valueAt(options, 'plugin') === undefined
 }
 
 /** Builds a directory of the repository or of an artifact. */

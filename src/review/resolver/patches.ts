@@ -94,12 +94,35 @@ function mergeInto(body: Fields, patch: unknown, entry: unknown): Fields {
 /** Longer than any path in a real object. */
 const MAX_POINTER_SEGMENTS = 100
 
+const segmentsOf = (pointer: string): readonly string[] =>
+  pointer
+    .split('/')
+    .slice(1, MAX_POINTER_SEGMENTS)
+    .map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'))
+
+/** Fields that kustomize creates by itself, and list indexes that count from the end. */
+const UNCERTAIN_SEGMENT = /^(?:annotations|labels|matchLabels|selector|namespace|-\d+)$/
+
+/** The first path of a JSON patch that is certain not to exist. Kustomize lets `replace` add a key, as `add` does. */
+export function missingPath(body: Fields, operations: readonly unknown[]): string | undefined {
+  let current = body
+  for (const operation of operations) {
+    const [op, path] = [textAt(operation, 'op'), textAt(operation, 'path')]
+    const segments = segmentsOf(path)
+    // `applyOperation` takes a null for a removal.
+    const isModelled = op === 'remove' || (['add', 'replace'].includes(op) && valueAt(operation, 'value') !== null)
+    if (!isModelled || segments.some((segment) => UNCERTAIN_SEGMENT.test(segment))) return undefined
+    const parent = segments.slice(0, -1).reduce(childAt, current)
+    const last = segments.at(-1) ?? ''
+    const mustExist = op === 'remove' || (op === 'replace' && Array.isArray(parent))
+    if (parent === undefined || (mustExist && last !== '-' && childAt(parent, last) === undefined)) return path
+    current = applyOperation(current, operation)
+  }
+  return undefined
+}
+
 function applyOperation(body: Fields, operation: unknown): Fields {
-  const pointer = (field: string): readonly string[] =>
-    textAt(operation, field)
-      .split('/')
-      .slice(1, MAX_POINTER_SEGMENTS)
-      .map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'))
+  const pointer = (field: string): readonly string[] => segmentsOf(textAt(operation, field))
   const op = textAt(operation, 'op')
   if (op === 'test') return body
   const value = op === 'copy' || op === 'move' ? pointer('from').reduce(childAt, body) : valueAt(operation, 'value')

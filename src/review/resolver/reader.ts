@@ -1,7 +1,7 @@
 import { type Fields, isRecord, textAt } from '../../core/base/records.ts'
 import { asYaml11, type ParsedFile } from '../../core/gitops/documents.ts'
 import { mentionsData } from './kinds.ts'
-import { type Build, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
+import { type Build, type BuildError, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
 import {
   type FindBuild,
   type Observation,
@@ -24,6 +24,8 @@ export class ManifestReader {
   readonly manifests = new Set<string>()
   /** The files that it needed and that have not been fetched yet. */
   readonly needed = new Set<string>()
+  /** In the order in which they were found. */
+  readonly errors: BuildError[] = []
   readonly #files: ReadonlyMap<string, string>
   readonly #texts: ReadonlyMap<string, string | undefined>
   readonly #parse: (text: string) => ParsedFile
@@ -66,6 +68,18 @@ export class ManifestReader {
     this.#recorder.addObservation(observation)
     if (observation.of === 'content') this.used.add(observation.path)
     if (observation.asManifest === true) this.manifests.add(observation.path)
+    if (observation.error !== undefined) this.errors.push(observation.error)
+  }
+
+  /** Records an error of the current build, so that reusing the build repeats it. */
+  reject(error: BuildError): void {
+    this.spend(1)
+    this.#observe({ of: 'existence', path: error.file, error })
+  }
+
+  /** Does so for a file that the engine cannot parse. */
+  rejectMalformed(file: string, { isMalformed, invalidLine: line = 1 }: ParsedFile): void {
+    if (isMalformed) this.reject({ reason: 'syntax', what: 'the file is not valid YAML', file, line })
   }
 
   /** @throws Problem `manifests.too-complex` */
@@ -132,7 +146,11 @@ export class ManifestReader {
     const text = this.text(file)
     const revision = this.#files.get(file) ?? ''
     if (text === undefined) return unresolvedBuild({ reason: 'unread', name: file, revision })
-    const { documents, invalidLine: line, oversized } = this.parse(text)
+    const parsed = this.parse(text)
+    const { documents, invalidLine: line, oversized } = parsed
+    // Argo CD skips an invalid file that does not look like a manifest.
+    const isRequired = readBy === 'argocd' && ['apiVersion:', 'kind:', 'metadata:'].every((key) => text.includes(key))
+    if (readBy === 'kustomize' || isRequired) this.rejectMalformed(file, parsed)
     if (oversized) return unresolvedBuild({ reason: 'unread', name: file, revision, mayHoldData: mentionsData(text) })
     const builds = documents.map((document): Build => {
       const [value, start] = [readBy === 'kustomize' ? document.value : asYaml11(document), document.line]
@@ -143,7 +161,9 @@ export class ManifestReader {
         const mayHoldData = !('data' in value || 'stringData' in value)
         return unresolvedBuild({ reason: 'encrypted', name: file, line: start, revision, mayHoldData })
       }
-      return identity.includes('') ? EMPTY_BUILD : { resources: [resource(value, file, start)], unresolved: [] }
+      const duplicateKeyLine = readBy === 'kustomize' ? document.duplicateKeyLine : undefined
+      const one = { ...resource(value, file, start), ...(duplicateKeyLine !== undefined && { duplicateKeyLine }) }
+      return identity.includes('') ? EMPTY_BUILD : { resources: [one], unresolved: [] }
     })
     if (line !== undefined)
       builds.push(unresolvedBuild({ reason: 'invalid', name: file, line, revision, mayHoldData: mentionsData(text) }))

@@ -47,6 +47,7 @@ export async function addWarnings(
       .flatMap((file) => unreachedLosses(file, syncs[at] ?? []))
     const notes = unreachedNotes(unreached.filter(({ path }) => nearest(path) === at && !explained.has(path)))
     const warnings = [
+      ...(review.warnings ?? []),
       ...unlisted.filter(({ file }) => nearest(file) === at),
       ...(await mistakesIn(context, cluster, loadFacts)),
     ]

@@ -27,7 +27,11 @@ const APPS = 'clusters/home/apps'
 const repository = { sshUrl: REPOSITORY_URL, branch: 'main', knownHosts: [] }
 const RENAMED = { claim: 'data', image: 'v2' }
 
-async function preview(before: Files, edits: Files, { yaml = {}, dryRun = false, clock = systemClock } = {}) {
+async function preview(
+  before: Files,
+  edits: Files,
+  { yaml = {}, dryRun = false, clock = systemClock, isLocal = false } = {},
+) {
   const change = { before: repositoryOf(before), after: repositoryOf({ ...before, ...edits }), repository }
   const bytesOf = ({ files }: typeof change.before) => ({
     files,
@@ -35,11 +39,13 @@ async function preview(before: Files, edits: Files, { yaml = {}, dryRun = false,
   })
   const chartFiles = { before: bytesOf(change.before), after: bytesOf(change.after) }
   const config = { ...RunnerConfigDocument.parse({ tools: { helm: program('helm') }, ...yaml }), file: 'runner.yaml' }
-  const site = { runner: { config, keys: fileKeystore(state.path) }, clock, log: { warn() {} } }
+  const logged: string[] = []
+  const log = { warn: (message: string) => void logged.push(message) }
+  const site = { runner: { config, keys: fileKeystore(state.path) }, clock, log, isLocal }
   const request = { cluster: 'home', change, chartFiles, charts: true, dryRun }
   const { result, guesses } = await previewObjects(request, site, new AbortController().signal)
   expect(PreviewReport.shape.result.safeParse(result).error).toBeUndefined()
-  return { result, guesses, change }
+  return { result, guesses, change, logged }
 }
 
 const application = (path: string): string =>
@@ -206,4 +212,47 @@ test('a chart bump that renames a claim needs approval, and a changed selector i
 
   await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway apply')
   await checked('success', 'approved these deletions')
+})
+
+const NEEDS_HOST = '# {{ required (print "no host in " .Release.Name) .Values.host }}'
+const HELPER = '{{ define "host" }}{{ required "no host" (lookup "v1" "Secret" "a" "b").data }}{{ end }}'
+
+test.each<[string, string, string, Files, boolean]>([
+  ['the change breaks it', '', NEEDS_HOST, {}, true],
+  ['it was broken before', `${NEEDS_HOST} `, NEEDS_HOST, {}, false],
+  ['the cluster decides', '', `{{ if not (.Capabilities.APIVersions.Has "a/v1") }}${NEEDS_HOST}{{ end }}`, {}, false],
+  ['a helper reads the cluster', '', '# {{ include "host" . }}', { 'charts/photos/templates/_a.tpl': HELPER }, false],
+  [
+    'some values are unknown',
+    '',
+    NEEDS_HOST,
+    {
+      [`${APPS}/photos.yaml`]: localHelmRelease('charts/photos').replace(
+        'spec: {',
+        'spec: { valuesFrom: [{ kind: Secret, name: a }],',
+      ),
+    },
+    false,
+  ],
+])('a release that helm rejects fails the check only if that is certain: %s', async (_title, old, now, more, fails) => {
+  const { chart, files } = LAYOUTS.flux
+  const file = `${chart}/templates/host.yaml`
+  const before = { [FILE]: homeSpec(), ...files, ...localChart(chart), [file]: old, ...more }
+  const { result, guesses, logged } = await preview(before, { [file]: now })
+  expect(result.releases).toMatchObject([{ problem: { reason: 'template', side: 'head' } }])
+  const { review } = withRendered({ cluster: 'home', losses: [], objects: [], notes: [] }, guesses, result.releases)
+  expect(review.problems ?? []).toMatchObject(
+    fails ? [{ code: 'manifests.unrenderable', file: `${APPS}/photos.yaml` }] : [],
+  )
+  expect(JSON.stringify([result, review, logged])).not.toContain('no host')
+})
+
+test("only a local preview shows helm's message, and an unchecked schema is named", async () => {
+  const { chart, files } = LAYOUTS.flux
+  const before = { [FILE]: homeSpec(), ...files, ...localChart(chart) }
+  const { logged, result } = await preview(before, { [`${chart}/templates/host.yaml`]: NEEDS_HOST }, { isLocal: true })
+  expect(logged.join()).toContain('no host in photos')
+  expect(JSON.stringify(result)).not.toContain('no host')
+  const withSchema = await preview(before, { [`${chart}/values.schema.json`]: '{}' })
+  expect(withSchema.result.releases).toMatchObject([{ isExact: true, notes: [expect.stringContaining('schema')] }])
 })

@@ -135,11 +135,20 @@ test.each([
     '1 object deleted',
   ],
   ['a removed cluster file alone', { [SPEC]: null }, 'no machine is changed'],
-  ['an invalid new file', { [`${APPS}/new.yaml`]: 'a: [' }, 'is invalid at line 1'],
 ])('passes the check for %s', async (_, files, text) => {
   const pull = await propose(await withClaim(), files)
   expect(pull.check()?.state).toBe('success')
   expect(pull.comment()).toContain(text)
+})
+
+test('a broken anchor fails the check on its line, and is no deletion to approve', async () => {
+  const pull = await propose(await withClaim(), { [PVC]: `${claim()}status: *gone\n` })
+  expect(pull.check()).toMatchObject({
+    state: 'failure',
+    annotations: [{ code: 'manifests.unbuildable', file: PVC, line: 5 }],
+  })
+  expect(pull.comment()).toContain('**Next:** fix')
+  expect(pull.comment()).not.toMatch(/may delete|deletes/)
 })
 
 test('a merge queue commit passes only with deletions that its pull request had approved', async () => {

@@ -95,7 +95,7 @@ test('diff does not report success for a manifest that it could not compare', as
   copy.write({ 'README.md': 'Home\n' })
   expect((await copy.diff()).status).toBe(0)
   copy.write({ [`${APPS}/web.yaml`]: `${deployment()}broken: [}\n` })
-  expect(await copy.diff()).toMatchObject({ status: 2, out: expect.stringContaining('is invalid') })
+  expect(await copy.diff()).toMatchObject({ status: 1, out: expect.stringContaining('manifests.unbuildable') })
 })
 
 test('plan points to diff when an object changes', async () => {

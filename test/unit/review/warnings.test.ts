@@ -302,7 +302,7 @@ describe('an object that needs another', () => {
   })
 })
 
-test('a file that becomes invalid is reported without removals, and its data still needs approval', async () => {
+test('a file that becomes invalid is reported without removals, and fails the check instead of needing approval', async () => {
   const files = {
     ...built(),
     [NEW]: `${deployment('a')}---\n${object('Namespace', 'media')}`,
@@ -312,10 +312,8 @@ test('a file that becomes invalid is reported without removals, and its data sti
     {
       objects: [],
       notes: [expect.stringContaining('is invalid at line 1')],
-      losses: [
-        { name: 'media', certain: false },
-        { name: 'media/photos', certain: false },
-      ],
+      losses: [],
+      problems: [{ code: 'manifests.unbuildable', file: NEW, line: 1 }],
     },
   ])
 })

@@ -93,6 +93,8 @@ const PreviewedRelease = z.object({
       reason: z.enum([...RENDER_FAILURES, 'time-limit']),
       side: z.enum(['base', 'head']).optional(),
       location: Text.optional(),
+      /** The change is the cause, and the engine will fail in the same way. */
+      isCertain: z.boolean().optional(),
     })
     .optional(),
   losses: z.array(RenderedLoss).max(PREVIEW_LIMITS.losses),
