@@ -27,6 +27,9 @@ export function withFormerHosts(
   const former = formerMachines(spec, before).flatMap(([name, machine]) => {
     const { vm: _, ...previous } = machine
     const host = hosts.get(name)
+    // A plan must not promise to reset a VM that is down with its Proxmox node. Its provider keeps it on record.
+    if (host?.reachable === false && now.unreachableVms?.some((vm) => vm.name === name) === true)
+      return now.apiSilent === true || hasNode(now, name) ? [[name, { host: { ...previous.host, ...host } }]] : []
     if (now.apiSilent === true || hasNode(now, name)) return [[name, host?.reachable === true ? { host } : previous]]
     // It may be an etcd member without a Node, if its join was interrupted or a user deleted the Node.
     if (host?.reachable === true) return isOfCluster(host) ? [[name, { host }]] : []

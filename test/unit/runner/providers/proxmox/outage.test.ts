@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { createDialer } from '../../../../../runner/clients/dial.ts'
+import { withFormerHosts } from '../../../../../runner/facts/former-hosts.ts'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
 import { proxmoxClient } from '../../../../../runner/providers/proxmox/client.ts'
 import { nodeFindings } from '../../../../../runner/providers/proxmox/doctor/nodes.ts'
@@ -12,6 +13,7 @@ import { planWithFacts } from '../../../../../src/blueprint/versions.ts'
 import { noFacts } from '../../../../../src/core/model/facts.ts'
 import { ownerMark } from '../../../../../src/core/model/owner-mark.ts'
 import { FactsJson } from '../../../../../src/core/protocol/wire.ts'
+import { applied, homeSpec, planOf } from '../../../core/plan-spec.ts'
 import { clusterText, parsed, vmSite } from '../../vm-site.ts'
 
 const nodes = ['pve1', 'pve2', 'pve3'].map((node) => ({ node, cores: 16, memoryMiB: 65_536, bridges: ['vmbr0'] }))
@@ -60,6 +62,20 @@ test('a VM is forgotten once its node has left the Proxmox cluster, or its confi
   expect(after(new Map([[412, 'pve3']]), ['pve1', 'pve3'])).toEqual([W2])
   expect(after(new Map([[412, 'pve3']]), ['pve1'])).toEqual([])
   expect(after(new Map(), ['pve1', 'pve3'])).toEqual([])
+})
+
+test('a removed VM that is down with its node leaves the cluster without a reset', () => {
+  const full = homeSpec()
+  const spec = homeSpec({ machines: full.machines.filter(({ name }) => name !== 'w-2') })
+  const running = applied(planOf(full), noFacts('home'))
+  const { 'w-2': removed, ...machines } = running.machines
+  const login = { address: W2.address, port: 22, user: 'slipway' }
+  const host = { ...removed!.host!, login, hostKey: 'ssh-ed25519 AAAA' }
+  const before = { ...running, machines: { ...machines, 'w-2': { ...removed, host } } }
+  const now = { ...running, machines, unreachableVms: [W2] }
+  const facts = withFormerHosts(spec, before, now, new Map([['w-2', { reachable: false, kubeadm: 'none' }]]))
+  const removal = planOf(spec, facts).steps.find(({ id }) => id === 'remove-node/w-2')
+  expect(removal?.step).toEqual({ kind: 'remove-node', cluster: 'home', node: 'w-2', role: 'worker' })
 })
 
 test.each([
