@@ -86,7 +86,7 @@ async function loadView(
       spec: inspection?.spec,
       rollouts: await lastRollouts(app, repo, cluster),
       drift: currentDrift(document, job, inspection),
-      backup: inspection?.spec && facts && backupState(inspection.spec, facts.facts, job?.since),
+      backup: inspection?.spec && facts && backupState(inspection.spec, facts.facts, job?.since, await app.store.now()),
       problem: isApplied(document, job) ? inspection?.problem : undefined,
     }
   } catch (error) {

@@ -76,6 +76,25 @@ export function driftEvent(cluster: string, { since, differences, remedy }: Curr
   return { type: 'cluster.drifted', occurrence: since, title: `${cluster}: the cluster differs from its spec`, text }
 }
 
+/** @param due - The time of this reminder. */
+export function maintenanceEvent(cluster: string, since: Instant, due: Instant): Event {
+  return {
+    type: 'maintenance.overdue',
+    occurrence: due,
+    title: `${cluster}: still in maintenance`,
+    text: `No job, backup or update has run since ${formatMinute(since)} or earlier.\nTo resume them, run \`slipway maintenance end ${cluster}\` on the runner.`,
+  }
+}
+
+/** Adds that an event about a backup rests on old facts, and what to do about that first. */
+export function withSilence(event: Event, cluster: string, lastReport: Instant, isPaused: boolean): Event {
+  const cause = isPaused
+    ? `It is in maintenance: run \`slipway maintenance end ${cluster}\` on the runner.`
+    : 'A newer backup may exist.'
+  const silence = `The runner has not reported on ${cluster} since ${formatMinute(lastReport)}. ${cause}`
+  return { ...event, text: `${silence}\n${event.text}` }
+}
+
 export function backupEvent(cluster: string, backup: BackupState): Event | undefined {
   const remedy = backupRemedy(backup, cluster)
   if (remedy === undefined) return undefined

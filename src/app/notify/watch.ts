@@ -1,7 +1,7 @@
 import type * as z from 'zod'
-import { backupState, drillStates, dumpStates } from '../../core/model/backup-state.ts'
 import { certificateRows, type KeyRow } from '../../core/report/rotation/key-table.ts'
 import { after } from '../app.ts'
+import { enrolledRunners, maintenanceSince } from '../runners/eligible-runners.ts'
 import { currentDrift } from '../status/current-drift.ts'
 import { appTokenRows, keyStatus } from '../status/key-status.ts'
 import {
@@ -12,20 +12,20 @@ import {
   keys,
   type RunnerDocument,
 } from '../state/documents.ts'
-import type { ClusterKey } from '../tasks/cluster-tasks.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
+import { backupEvents } from './backup-events.ts'
+import { dailyFrom } from './daily.ts'
 import {
-  backupEvent,
   certificateEvent,
   driftEvent,
-  drillEvent,
-  dumpEvent,
   expiringTokenEvent,
   jobEvent,
+  maintenanceEvent,
   misconfiguredRunnerEvent,
   offlineRunnerEvent,
   overdueKeyEvent,
   reportTime,
+  withSilence,
 } from './events.ts'
 import { NOTIFY_JOB, scheduleWatch, WATCH_CLUSTER, WATCH_RUNNER } from '../tasks/watch-tasks.ts'
 import { notifyEngineFailure } from './rollout-events.ts'
@@ -34,6 +34,12 @@ import { volumeEvents } from './volume-events.ts'
 
 /** Adding a destination does not report runs that ended longer ago. */
 const RECENT_RUN_MS = 24 * 3_600_000
+
+/** Planned work on a hypervisor, and most power cuts, are over by then. */
+const LONG_PAUSE_MS = 6 * 3_600_000
+const RECHECK_BACKUPS_MS = 3_600_000
+/** After the app itself was down, a runner needs this long to poll again and to upload its facts. */
+const CONFIRM_SILENCE_MS = 600_000
 
 const OFFLINE_AFTER_MS = 300_000
 /** After the app itself was down, runners need this long to poll again. */
@@ -53,10 +59,10 @@ export const notifyJobTask: TaskDefinition<string> = {
   },
 }
 
-/** Reports drift, a failing engine, released volumes and overdue backups, keys and certificates. New facts start it, and so does the next due date. */
-export const watchClusterTask: TaskDefinition<ClusterKey> = {
+/** Reports drift, a failing engine, a long pause, released volumes and overdue backups, keys and certificates. New facts start it, and so does the next due date. */
+export const watchClusterTask: TaskDefinition<z.infer<typeof WATCH_CLUSTER.key>> = {
   ...WATCH_CLUSTER,
-  async run(app, source) {
+  async run(app, { suspected, ...source }) {
     const { repo, cluster: name } = source
     const cluster = (await app.store.get<ClusterDocument>(keys.cluster(repo, name)))?.value
     const inspection = (await app.store.get<InspectionDocument>(keys.inspection(repo, name)))?.value
@@ -78,7 +84,11 @@ export const watchClusterTask: TaskDefinition<ClusterKey> = {
       return at !== undefined && at <= now
     }
     const drift = currentDrift(cluster, job, inspection)
-    const backup = facts && inspection?.spec && backupState(inspection.spec, facts, job?.since)
+    const pausedSince = maintenanceSince(await enrolledRunners(app, repo), name, now)
+    const reminder = pausedSince === undefined ? undefined : dailyFrom(after(pausedSince, LONG_PAUSE_MS), now)
+    if (reminder) upcoming.push(reminder.next)
+    const backups = facts && backupEvents(inspection?.spec, facts, job?.since, now)
+    if (backups?.isScheduled) upcoming.push(after(now, RECHECK_BACKUPS_MS))
     const certificates = certificateRows(name, facts)
     const rotated = rows.filter((row) => row.state === 'in use' && !certificates.some(({ what }) => what === row.what))
     const volumes = volumeEvents(name, facts?.kubernetes?.volumes?.released ?? [], now)
@@ -86,15 +96,22 @@ export const watchClusterTask: TaskDefinition<ClusterKey> = {
     const events = [
       ...volumes.due,
       drift && driftEvent(name, drift),
-      backup && backupEvent(name, backup),
-      ...(facts ? dumpStates(facts) : []).map((dump) => dumpEvent(name, dump)),
-      ...(facts ? drillStates(facts) : []).map((drill) => drillEvent(name, drill)),
+      pausedSince && reminder?.due && maintenanceEvent(name, pausedSince, reminder.due),
+      ...(backups?.observed ?? []),
       certificateEvent(
         name,
         certificates.filter((row) => isDue(row, true)),
       ),
       ...rotated.filter((row) => isDue(row, false)).map(overdueKeyEvent),
     ]
+
+    if (reported && backups && backups.presumed.length > 0) {
+      const { receivedAt } = reported
+      const isPaused = pausedSince !== undefined
+      if (isPaused || suspected === receivedAt)
+        events.push(...backups.presumed.map((event) => withSilence(event, name, receivedAt, isPaused)))
+      else await scheduleWatch(app, WATCH_CLUSTER, { ...source, suspected: receivedAt }, after(now, CONFIRM_SILENCE_MS))
+    }
 
     for (const event of events) if (event) await notify(app, event, source)
     for (const token of tokens) if (isDue(token, true)) await notify(app, expiringTokenEvent(token))

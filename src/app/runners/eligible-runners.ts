@@ -31,6 +31,13 @@ export function isInMaintenance(runners: readonly RunnerDocument[], cluster: str
   return eligibleRunners(runners, cluster, now).some(({ maintenance }) => maintenance?.includes(cluster))
 }
 
+/** When the app learned of the cluster's current pause, if it has one. */
+export function maintenanceSince(runners: readonly RunnerDocument[], cluster: string, now: string): string | undefined {
+  return eligibleRunners(runners, cluster, now)
+    .flatMap((runner) => (runner.maintenance?.includes(cluster) ? (runner.maintenanceSince?.[cluster] ?? []) : []))
+    .toSorted()[0]
+}
+
 /** A runner that has been offline for longer may have been replaced. */
 const MAX_OFFLINE_MS = 4 * 24 * 3_600_000
 

@@ -437,6 +437,8 @@ const RunnerDocument = z.object({
   watches: z.literal(true).optional(),
   /** The clusters that are in maintenance, as last reported. */
   maintenance: Names.optional(),
+  /** When it first reported each of them. */
+  maintenanceSince: z.record(z.string(), Timestamp).optional(),
   revoked: Timestamp.exactOptional(),
   /** Against replay: the timestamps of its recent requests by nonce. Requests dated `floor` or earlier are rejected. */
   requests: z.object({ floor: z.number(), nonces: z.array(z.tuple([z.string(), z.number()])) }).exactOptional(),

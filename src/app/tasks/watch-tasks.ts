@@ -4,7 +4,11 @@ import { ClusterKey } from './cluster-tasks.ts'
 import { scheduleTask, type TaskDefinition } from './task.ts'
 
 export const NOTIFY_JOB = { name: 'notify-job', key: z.string() }
-export const WATCH_CLUSTER = { name: 'watch-cluster', key: ClusterKey }
+/** `suspected` is when the cluster's facts last arrived, if an earlier run found a backup overdue for lack of newer ones. */
+export const WATCH_CLUSTER = {
+  name: 'watch-cluster',
+  key: ClusterKey.extend({ suspected: z.string().exactOptional() }),
+}
 /** `suspected` is the runner's last request when an earlier run found it offline. */
 export const WATCH_RUNNER = {
   name: 'watch-runner',

@@ -27,11 +27,18 @@ interface BackupSchedule {
  * Returns `undefined` if the cluster does not exist yet or has no backup schedule.
  * @param lastRun - When the cluster's latest job changed state. The first backup follows the run that creates the
  * cluster or turns backups on, so it is not due before that.
+ * @param at - An alarm passes its own clock, so that it also goes off when no more facts arrive.
  */
-export function backupState(spec: BackupSchedule, facts: Facts, lastRun?: Instant): BackupState | undefined {
-  if (spec.backup === undefined || facts.kubernetes === undefined) return undefined
+export function backupState(
+  spec: BackupSchedule,
+  facts: Facts,
+  lastRun?: Instant,
+  at: Instant = facts.takenAt,
+): BackupState | undefined {
+  const exists = facts.kubernetes !== undefined || facts.apiSilent === true
+  if (spec.backup === undefined || !exists) return undefined
   const { schedule, s3 } = spec.backup.etcd
-  const now = Date.parse(facts.takenAt)
+  const now = Date.parse(at)
   const newest = facts.backup?.newest?.takenAt
   const copied = facts.backup?.copied
   const dueBy = (time: number): number | undefined => {
@@ -62,8 +69,8 @@ export interface DumpState extends DumpFacts {
 }
 
 /** A dump is overdue if none has reached the bucket within the grace period of a scheduled time. */
-export function dumpStates({ kubernetes, takenAt }: Facts): readonly DumpState[] {
-  return (kubernetes?.dumps ?? []).map((dump) => ({ ...dump, overdue: isOverdue(dump, takenAt, GRACE_MS) }))
+export function dumpStates({ kubernetes, takenAt }: Facts, at: Instant = takenAt): readonly DumpState[] {
+  return (kubernetes?.dumps ?? []).map((dump) => ({ ...dump, overdue: isOverdue(dump, at, GRACE_MS) }))
 }
 
 function isOverdue({ schedule, newest, since }: DumpFacts, now: Instant, graceMs: number): boolean {
@@ -83,10 +90,10 @@ export interface DrillState extends DrillFacts {
 }
 
 /** A drill is overdue if none has passed within its timeout and the grace period of a scheduled time. */
-export function drillStates({ kubernetes, takenAt }: Facts): readonly DrillState[] {
+export function drillStates({ kubernetes, takenAt }: Facts, at: Instant = takenAt): readonly DrillState[] {
   return (kubernetes?.drills ?? []).map((drill) => ({
     ...drill,
-    overdue: isOverdue(drill, takenAt, drill.timeoutSeconds * 1_000 + GRACE_MS),
+    overdue: isOverdue(drill, at, drill.timeoutSeconds * 1_000 + GRACE_MS),
   }))
 }
 

@@ -16,6 +16,7 @@ export const Notification = z.object({
     'engine.failed',
     'engine.recovered',
     'cluster.drifted',
+    'maintenance.overdue',
     'runner.offline',
     'runner.misconfigured',
     'backup.overdue',

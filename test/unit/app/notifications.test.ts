@@ -143,6 +143,54 @@ test('reports an overdue backup once while no newer one is taken', async () => {
   ])
 })
 
+/** A cluster that is backed up daily at 14:00, and has a backup from 12:00. */
+async function backedUp() {
+  const site = await start()
+  const { recipient } = await newAgeKey()
+  const spec = `${homeSpec()}  backup: { etcd: { schedule: '0 14 * * *', recipients: [${recipient}] } }\n`
+  await merged(site.h, { spec })
+  const facts = await finishRun(site.h, site.runner, spec)
+  const withBackup = async (): Promise<Facts> => {
+    const newest = { takenAt: await site.h.app.store.now(), bytes: 1, sha256: 'a'.repeat(64) }
+    return { ...facts, backup: { kept: 1, newest } }
+  }
+  const first = await withBackup()
+  await site.upload(first)
+  return { ...site, first, withBackup }
+}
+
+test('reports a backup as overdue when no more facts arrive, but not after an outage of the app', async () => {
+  const { h, phone, upload, withBackup } = await backedUp()
+  h.advance(5 * HOUR_MS)
+  await h.restart()
+  await upload(await withBackup(), MINUTE_MS)
+  await h.wait(HOUR_MS)
+  expect(phone.of('backup.overdue')).toEqual([])
+  await h.wait(24 * HOUR_MS)
+  expect(phone.of('backup.overdue')).toMatchObject([{ text: expect.stringContaining('has not reported on home') }])
+})
+
+test('reports a backup as overdue while the API is unreachable', async () => {
+  const { phone, upload, first } = await backedUp()
+  const { kubernetes: _, ...facts } = first
+  await upload({ ...facts, apiSilent: true }, 4 * HOUR_MS)
+  expect(phone.of('backup.overdue')).toHaveLength(1)
+})
+
+test('reports a pause after six hours, then daily until it ends, and the backup that it holds up', async () => {
+  const { h, runner, phone } = await backedUp()
+  const after = async (hours: number, maintenance: string[]) => {
+    await runner.poll(maintenance.length > 0 ? { maintenance } : {})
+    await h.drain()
+    h.advance(hours * HOUR_MS)
+    await h.drain()
+    return phone.of('maintenance.overdue').length
+  }
+  expect([await after(5, ['home']), await after(1, ['home', 'lab']), await after(23, ['home'])]).toEqual([0, 1, 1])
+  expect([await after(1, ['home']), await after(48, []), await after(5, ['home'])]).toEqual([2, 2, 2])
+  expect(phone.of('backup.overdue')).toMatchObject([{ text: expect.stringContaining('maintenance end home') }])
+})
+
 test("tells a new cluster's owner that its first backup waits for the bucket's Secret", async () => {
   const { h, runner, phone, upload } = await start()
   const { recipient } = await newAgeKey()
