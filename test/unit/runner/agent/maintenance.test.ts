@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { type RunnerDependencies, runnerLoop } from '../../../../runner/agent/loop.ts'
 import { storedSpec } from '../../../../runner/agent/stored-spec.ts'
+import { RunnerConfigDocument } from '../../../../runner/config.ts'
 import { recordAppliedFile } from '../../../../runner/state/applied-file.ts'
 import { fileKeystore, type Keystore } from '../../../../runner/state/keystore.ts'
 import { isInMaintenance, STEP_GRACE_MS, watchMaintenance } from '../../../../runner/state/maintenance.ts'
@@ -38,6 +39,57 @@ test('the runner reports a paused cluster, and gathers facts only for the others
   }
   await runnerLoop(runner as unknown as RunnerDependencies<never>, stop.signal)
   expect([polls, fetched]).toMatchObject([[{ idle: true, maintenance: ['home'] }], ['away']])
+})
+
+test('no scheduled backup runs in a pause', async () => {
+  const fileOf = (name: string): string => `apiVersion: slipway.dev/v1alpha1
+kind: Cluster
+metadata: { name: ${name} }
+spec:
+  kubernetes: { distribution: kubeadm, version: 1.36.3 }
+  network: { cni: { kind: flannel } }
+  gitops: none
+  backup: { etcd: { recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p] } }
+  machines:
+    - { name: cp-1, role: control-plane, host: 10.4.0.11, user: debian, hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh }
+`
+  const clusters = ['home', 'lab']
+  for (const name of clusters) {
+    keys.write(`clusters/77/${name}/kubeconfig`, 'credentials')
+    keys.write(`clusters/77/${name}/applied-commit`, 'a'.repeat(40))
+  }
+  /** The cluster whose backup starts first. They go by name. */
+  const firstBackup = async (): Promise<string> => {
+    const stop = new AbortController()
+    const first = Promise.withResolvers<string>()
+    const sshUrl = 'ssh://git@git.example/ada/lab.git'
+    const allow = { hosts: ['10.4.0.0/24'], steps: 'all' }
+    const runner = {
+      identity: { repositories: [{ repository: '77', fullName: 'ada/lab', branch: 'main', sshUrl, knownHosts: [] }] },
+      config: RunnerConfigDocument.parse({ repositories: ['ada/lab'], clusters, allow }),
+      keys,
+      archive: { newest: () => ({}) },
+      client: { poll: async () => ({ factsWanted: [], paceMs: 1_000 }) },
+      mirror: () => ({
+        fetch: async () => 'a'.repeat(40),
+        readFile: async (_: string, path: string) => (path.endsWith('.yaml') ? fileOf(path.split('/')[1]!) : undefined),
+      }),
+      lan: {
+        newestBackup: () => undefined,
+        async open({ spec }: { spec: { name: string } }) {
+          first.resolve(spec.name)
+          throw new Error('unreachable')
+        },
+      },
+      clock: { now: () => Date.parse('2026-11-21T13:00:00Z'), sleep: () => first.promise.then(() => stop.abort()) },
+      log: collectedLog().log,
+    }
+    await runnerLoop(runner as unknown as RunnerDependencies<never>, stop.signal)
+    return first.promise
+  }
+  expect(await firstBackup()).toBe('home')
+  pauseCluster(keys)
+  expect(await firstBackup()).toBe('lab')
 })
 
 test('an unreadable record pauses the cluster', () => {
