@@ -40,6 +40,8 @@ export interface EtcdGates<Lan> {
   assertQuorumWithout(machine: string, lan: Lan, context: ActionContext): Promise<void>
   /** Waits until every member is healthy. */
   awaitHealthy(lan: Lan, context: ActionContext, withinMs: number): Promise<void>
+  /** The names of all members, whether or not the spec lists them. The machines in `off` are not contacted. */
+  members(off: readonly string[], lan: Lan, context: ActionContext): Promise<readonly string[]>
   /** What is wrong with the members other than `absent`, whose machines are not contacted. It does not wait. */
   faultsWithout(absent: readonly string[], lan: Lan, context: ActionContext): Promise<readonly string[]>
   /** Returns only if `machine` is not an etcd member, after removing its member if that is safe. */

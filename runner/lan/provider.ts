@@ -33,6 +33,8 @@ export interface Provider<Lan> {
    * @throws Problem if the machine lacks this cluster's ownership marker.
    */
   power(machine: Machine, lan: Lan): Promise<Power | undefined>
+  /** Finds this cluster's VMs behind a connection, also those that the spec does not list. */
+  locate(connection: string, lan: Lan): Promise<Placement>
   /** What the user should check when a machine does not accept SSH connections. */
   readonly unreachableRemedy: string
 }
@@ -64,6 +66,24 @@ export interface Power {
   start(context: ActionContext): Promise<void>
   /** Waits until the guest has shut down. A slow guest keeps its power, because it may still be writing. */
   shutDown(context: ActionContext): Promise<void>
+  /** True if a high-availability manager starts the machine again when it powers itself off. */
+  isHaManaged(): Promise<boolean>
+}
+
+/** A VM with this cluster's marker that the spec does not list, such as one that is being replaced. */
+export interface StrayVm {
+  readonly name: string
+  readonly vmid: number
+  readonly address: string | undefined
+  readonly power: Power
+}
+
+export interface Placement {
+  /** The hypervisor of each machine of the spec that was found, by name. It is also known if that hypervisor is offline. */
+  readonly nodes: ReadonlyMap<string, string>
+  readonly strays: readonly StrayVm[]
+  /** The hypervisor of each other VM whose marker could not be read, by ID. */
+  readonly unread: ReadonlyMap<number, string>
 }
 
 export interface OwnerMarkers {

@@ -17,6 +17,8 @@ const MaintenanceRecord = z.object({
   starts: z.int(),
   /** The machines that were to be stopped. Each is recorded before the request, whose response may be lost. */
   stopped: z.array(z.string()),
+  /** The IDs of the VMs that were to be stopped although the spec does not list them. */
+  strays: z.array(z.int()).optional(),
   /** The VMs that were off already, and are not started. */
   wereOff: z.array(z.string()),
   /** The nodes to uncordon. */

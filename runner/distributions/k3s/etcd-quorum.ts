@@ -148,6 +148,14 @@ export async function awaitServers(
   )
 }
 
+export async function memberNames(
+  off: readonly string[],
+  lan: Lan,
+  context: ActionContext,
+): Promise<readonly string[]> {
+  return (await k3sServers(withoutMachines(lan, off), context)).map(({ name }) => name)
+}
+
 export async function faultsWithout(
   absent: readonly string[],
   lan: Lan,

@@ -1,7 +1,7 @@
 import { isInTailnet, joinedTailnet } from '../../../src/core/distributions/k3s/tailnet.ts'
 import type { Distribution } from '../../lan/distribution.ts'
 import { READ_CREDENTIALS, renewK3sCredentials, storeCredentials } from './credentials.ts'
-import { assertServersHealthy, awaitServers, faultsWithout } from './etcd-quorum.ts'
+import { assertServersHealthy, awaitServers, faultsWithout, memberNames } from './etcd-quorum.ts'
 import { guardK3sRestart } from './guard-restart.ts'
 import { initK3s } from './init-k3s.ts'
 import { joinK3s } from './join-k3s.ts'
@@ -40,6 +40,7 @@ export const k3s = {
       await assertServersHealthy(lan, context, machine)
     },
     awaitHealthy: (lan, context, withinMs) => awaitServers(lan, context, undefined, withinMs),
+    members: memberNames,
     faultsWithout,
     ensureNotMember: assertNotServer,
   },

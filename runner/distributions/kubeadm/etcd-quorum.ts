@@ -147,6 +147,14 @@ export async function awaitHealthy(lan: Lan, context: ActionContext, withinMs = 
   )
 }
 
+export async function memberNames(
+  off: readonly string[],
+  lan: Lan,
+  context: ActionContext,
+): Promise<readonly string[]> {
+  return (await etcdState(withoutMachines(lan, off), context)).members.map(({ name, id }) => name || id)
+}
+
 export async function faultsWithout(
   absent: readonly string[],
   lan: Lan,

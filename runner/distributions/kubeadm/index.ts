@@ -1,5 +1,5 @@
 import type { Distribution } from '../../lan/distribution.ts'
-import { assertQuorum, awaitHealthy, faultsWithout } from './etcd-quorum.ts'
+import { assertQuorum, awaitHealthy, faultsWithout, memberNames } from './etcd-quorum.ts'
 import { setFeatureGates, storeFeatureGates } from './feature-gates.ts'
 import { initControlPlane } from './init-control-plane.ts'
 import { joinNode } from './join-node.ts'
@@ -47,6 +47,7 @@ export const kubeadm = {
       await assertQuorum(lan, context, machine)
     },
     awaitHealthy,
+    members: memberNames,
     faultsWithout,
     async ensureNotMember(machine, lan, context) {
       await leaveEtcd(machine, lan, context)

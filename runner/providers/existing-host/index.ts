@@ -17,6 +17,7 @@ export const existingHost = {
   doctor: hostFindings,
   ownerMarkers: async () => undefined,
   power: async () => undefined,
+  locate: async () => ({ nodes: new Map(), strays: [], unread: new Map() }),
   release: async () => [],
   async expectedMacAddress({ target }) {
     throw new Problem({

@@ -6,7 +6,7 @@ import { proxmoxFindings } from './doctor.ts'
 import { proxmoxInventory } from './facts.ts'
 import { fetchImage } from './fetch-image.ts'
 import { expectedMacAddress, ownerMarkers, wasCreatedForAnotherKey } from './identity.ts'
-import { vmPower } from './power.ts'
+import { locateVms, vmPower } from './power.ts'
 import { releaseVm } from './release-vm.ts'
 import { resizeVm } from './resize-vm.ts'
 import { startVm } from './start-vm.ts'
@@ -30,6 +30,7 @@ export const proxmox = {
   doctor: proxmoxFindings,
   ownerMarkers,
   power: vmPower,
+  locate: locateVms,
   release: releaseVm,
   expectedMacAddress,
   wasCreatedForAnotherKey,

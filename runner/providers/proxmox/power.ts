@@ -1,11 +1,12 @@
 import { Problem } from '../../../src/core/base/problem.ts'
-import { ownerMark } from '../../../src/core/model/owner-mark.ts'
+import { isRecord } from '../../../src/core/base/records.ts'
+import { markedMachine, ownerMark } from '../../../src/core/model/owner-mark.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import type { Power } from '../../lan/provider.ts'
+import type { Placement, Power } from '../../lan/provider.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { proxmoxApi } from './connect.ts'
 import { isBeingCreated, ownedVm, vmPath } from './owned-vm.ts'
@@ -19,8 +20,41 @@ export async function vmPower(machine: Machine, lan: Lan): Promise<Power | undef
   if (machine.kind !== 'vm' || provider === undefined) return undefined
   const api = proxmoxApi(lan, provider.connection)
   const vm = await ownedVm(api, { machine: machine.name, vmid: machine.vmid, mark: ownerMark(lan.spec, machine.name) })
-  if (vm === undefined || isBeingCreated(vm)) return undefined
+  return vm === undefined || isBeingCreated(vm) ? undefined : powerOf(api, vm, lan)
+}
+
+export async function locateVms(connection: string, lan: Lan): Promise<Placement> {
+  const { spec } = lan
+  const api = proxmoxApi(lan, connection)
+  const { read, unread } = await api.vms()
+  const listed = new Map(
+    spec.machines.flatMap((machine) =>
+      machine.kind === 'vm' && spec.providers[machine.provider]?.connection === connection
+        ? [[machine.vmid, machine.name] as const]
+        : [],
+    ),
+  )
+  const nodes = new Map(
+    [...listed].flatMap(([vmid, name]) => {
+      const node = read.find((vm) => vm.vmid === vmid)?.node ?? unread.get(vmid)
+      return node === undefined ? [] : [[name, node] as const]
+    }),
+  )
+  const strays = read.flatMap((vm) => {
+    const [name] = vm.description.split('\n').flatMap((line) => markedMachine(spec, line) ?? [])
+    if (name === undefined || listed.get(vm.vmid) === name) return []
+    const address = /(?:^|,)ip=([^/,]+)/.exec(String(vm.config['ipconfig0']))?.[1]
+    return [{ name, vmid: vm.vmid, address, power: powerOf(api, vm, lan) }]
+  })
+  return { nodes, strays, unread: new Map([...unread].filter(([vmid]) => !listed.has(vmid))) }
+}
+
+function powerOf(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan): Power {
   return {
+    async isHaManaged() {
+      const status = await api.get(`${vmPath(vm)}/status/current`)
+      return !(isRecord(status) && isRecord(status['ha']) && Number(status['ha']['managed']) === 0)
+    },
     node: vm.node,
     isRunning: vm.running,
     start: (context) => powerOn(api, vm, lan, context),

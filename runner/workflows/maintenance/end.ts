@@ -8,12 +8,13 @@ import { uncordon } from '../../cluster/uncordon-node.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { leaseRenewTime } from '../../host/kubelet-alive.ts'
 import { targetOf } from '../../host/ssh-target.ts'
+import type { StrayVm } from '../../lan/provider.ts'
 import { lockOutChanges } from '../../state/change-lock.ts'
 import { fileKeystore, type Keystore } from '../../state/keystore.ts'
 import { forgetMaintenance, type MaintenanceRecord, readMaintenance } from '../../state/maintenance.ts'
 import { hasCredentials, repositoryOfCluster } from '../../state/stored-clusters.ts'
 import { siteProblems } from '../policy/policy.ts'
-import { isOff, readPower } from './power.ts'
+import { isOff, readPower, vmState } from './power.ts'
 import {
   attempt,
   type MachineResult,
@@ -22,6 +23,7 @@ import {
   type Session,
   shareOfTime,
 } from './session.ts'
+import { locate } from './survey.ts'
 
 const POLL_INTERVAL_MS = 3_000
 /** How often to look for a new `maintenance start`. */
@@ -62,7 +64,8 @@ export async function endMaintenance(request: MaintenanceRequest): Promise<EndRe
     const machines = lan.spec.machines.filter((machine) => machine.role === role)
     return Promise.all(machines.map((machine) => startMachine(session, machine, record, withinMs)))
   }
-  const controlPlanes = await start('control-plane')
+  // A stray may be an etcd member, without which there is no quorum.
+  const controlPlanes = (await Promise.all([start('control-plane'), startStrays(session, record)])).flat()
   // Only a job can finish creating the cluster, and the pause holds that job back.
   const isCreated = hasCredentials(keys, repositoryOfCluster(keys, spec), spec.name)
   // Workers start even without the API, which the last wait then reports.
@@ -71,7 +74,10 @@ export async function endMaintenance(request: MaintenanceRequest): Promise<EndRe
       awaitNoFaults(session, context, () => apiFaults(session)),
     )
   const machines = [...controlPlanes, ...(await start('worker'))]
-  const off = machines.filter(({ outcome }) => outcome === 'left-off').map(({ name }) => name)
+  const off = [
+    ...machines.filter(({ outcome }) => outcome === 'left-off').map(({ name }) => name),
+    ...record.wereOff.filter((stray) => !machines.some(({ name }) => name === stray)),
+  ]
   const failure = await attempt(session, shareOfTime(session, 1), async (context) => {
     await awaitHealthy(session, off, context)
     for (const node of record.drained) await uncordon(await lan.kube(), node)
@@ -137,6 +143,46 @@ async function startMachine(
   return result instanceof Problem ? notStarted(result.what) : result
 }
 
+/** Starts the VMs that `maintenance start` stopped although the spec does not list them. */
+async function startStrays(
+  session: Session,
+  { strays: ids = [] }: MaintenanceRecord,
+): Promise<readonly MachineResult<StartOutcome>[]> {
+  if (ids.length === 0) return []
+  const results = new Map<number, MachineResult<StartOutcome>>()
+  const failure = await attempt(session, shareOfTime(session, 0.4), (context) =>
+    awaitNoFaults(session, context, async () => {
+      const faults: string[] = []
+      for (const placement of await locate(session, Math.max(0, context.deadline - monotonicNow(session.clock)))) {
+        if (placement instanceof Problem) faults.push(placement.what)
+        else {
+          for (const [vmid, node] of placement.unread) if (ids.includes(vmid)) faults.push(`${node} is unreachable`)
+          for (const stray of placement.strays.filter(({ vmid }) => ids.includes(vmid) && !results.has(vmid)))
+            results.set(stray.vmid, await startStray(session, stray, context))
+        }
+      }
+      return faults
+    }),
+  )
+  // Without a failure, a VM that was not found has been deleted since.
+  const missed = (vmid: number): MachineResult<StartOutcome>[] =>
+    failure instanceof Problem ? [{ name: `VM ${vmid}`, outcome: 'not-started', reason: failure.what }] : []
+  return ids.flatMap((vmid) => results.get(vmid) ?? missed(vmid))
+}
+
+async function startStray(
+  session: Session,
+  { name, vmid, power }: StrayVm,
+  context: ActionContext,
+): Promise<MachineResult<StartOutcome>> {
+  const state = vmState(session, vmid, power)
+  if (state.kind === 'off-limits') return { name, outcome: 'not-started', reason: state.reason }
+  if (power.isRunning) return { name, outcome: 'running' }
+  context.progress(`starting ${name}`)
+  await power.start(context)
+  return { name, outcome: 'started' }
+}
+
 async function startedByUser({ lan, progress }: Session, machine: Machine): Promise<MachineResult<StartOutcome>> {
   const { name } = machine
   const { address, port } = targetOf(machine, lan)
@@ -169,8 +215,8 @@ async function awaitHealthy(session: Session, off: readonly string[], context: A
       .map(({ name }) => name)
       .filter((name, at) => nodes.has(name) && !(alive[at] && conditionOf(nodes.get(name), 'Ready')?.status === 'True'))
     if (waiting.length > 0) return [`${listNames(waiting)} ${waiting.length === 1 ? 'is' : 'are'} not Ready`]
-    const absent = lan.spec.machines.map(({ name }) => name).filter((name) => off.includes(name) || !nodes.has(name))
-    return lan.distribution.etcd.faultsWithout(absent, lan, context)
+    const unjoined = lan.spec.machines.map(({ name }) => name).filter((name) => !nodes.has(name))
+    return lan.distribution.etcd.faultsWithout([...off, ...unjoined], lan, context)
   })
 }
 

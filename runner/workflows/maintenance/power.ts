@@ -16,6 +16,7 @@ import { attempt, type Session } from './session.ts'
 
 const POWER_OFF = shellScript('workflows/maintenance/scripts/power-off.sh')
 const LOGIN_TIMEOUT_MS = 15_000
+const ID_NOT_ALLOWED = 'is not in `allow.vmids`'
 
 export type PowerState =
   | { readonly kind: 'vm'; readonly power: Power }
@@ -29,14 +30,24 @@ export type PowerState =
 export async function readPower(session: Session, machine: Machine, withinMs: number): Promise<PowerState> {
   const { lan, config } = session
   if (machine.kind !== 'vm') return { kind: 'host' }
-  const offLimits = (why: string): PowerState => ({ kind: 'off-limits', reason: `VM ${machine.vmid} ${why}` })
-  if (!allowedId(machine.vmid, config.allow.vmids)) return offLimits('is not in `allow.vmids`')
+  const { vmid } = machine
+  if (!allowedId(vmid, config.allow.vmids)) return offLimits(vmid, ID_NOT_ALLOWED)
   const power = await attempt(session, withinMs, () => lan.providers[machine.kind].power(machine, lan))
-  if (isProblem(power, 'proxmox.vmid-taken')) return offLimits("lacks this cluster's ownership marker")
+  if (isProblem(power, 'proxmox.vmid-taken')) return offLimits(vmid, "lacks this cluster's ownership marker")
   if (power instanceof Problem) return { kind: 'unknown', reason: power.what }
-  if (power === undefined) return offLimits('does not exist, or the token cannot see it')
-  if (!config.allow.nodes.includes(power.node)) return offLimits(`is on ${power.node}, which is not in \`allow.nodes\``)
+  if (power === undefined) return offLimits(vmid, 'does not exist, or the token cannot see it')
+  return vmState(session, vmid, power)
+}
+
+/** The state of a VM that has this cluster's marker. */
+export function vmState({ config: { allow } }: Session, vmid: number, power: Power): PowerState {
+  if (!allowedId(vmid, allow.vmids)) return offLimits(vmid, ID_NOT_ALLOWED)
+  if (!allow.nodes.includes(power.node)) return offLimits(vmid, `is on ${power.node}, which is not in \`allow.nodes\``)
   return { kind: 'vm', power }
+}
+
+function offLimits(vmid: number, why: string): PowerState {
+  return { kind: 'off-limits', reason: `VM ${vmid} ${why}` }
 }
 
 export function isOff(state: PowerState): boolean {
@@ -46,8 +57,11 @@ export function isOff(state: PowerState): boolean {
 /** True if this process runs on the machine. Its address decides if SSH does not work. */
 export async function isOwnMachine(session: Session, machine: Machine, withinMs: number): Promise<boolean> {
   const probe = await attempt(session, withinMs, () => probeHost(machine.name, session.lan))
-  if (!(probe instanceof Problem)) return probe.isRunnerHost
-  return Object.values(networkInterfaces()).some((own) => own?.some(({ address }) => address === machine.address))
+  return probe instanceof Problem ? isOwnAddress(machine.address) : probe.isRunnerHost
+}
+
+export function isOwnAddress(address: string | undefined): boolean {
+  return Object.values(networkInterfaces()).some((own) => own?.some((one) => one.address === address))
 }
 
 /**

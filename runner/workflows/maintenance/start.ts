@@ -1,21 +1,14 @@
-import { instantAt } from '../../../src/core/base/instant.ts'
-import { listNames } from '../../../src/core/base/name-list.ts'
 import { Problem, type ProblemFields } from '../../../src/core/base/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import { lockOutChanges } from '../../state/change-lock.ts'
 import { fileKeystore, type Keystore } from '../../state/keystore.ts'
-import {
-  forgetMaintenance,
-  type MaintenanceRecord,
-  readMaintenance,
-  recordMaintenance,
-  STEP_GRACE_MS,
-} from '../../state/maintenance.ts'
+import { STEP_GRACE_MS } from '../../state/maintenance.ts'
 import { assertNotDetached } from '../lan-session.ts'
 import { siteProblems } from '../policy/policy.ts'
-import { isOff, isOwnMachine, powerOffOverSsh, type PowerState, readPower } from './power.ts'
+import { pauseRecord } from './pause-record.ts'
+import { isOff, powerOffOverSsh, type PowerState } from './power.ts'
 import {
   attempt,
   type MachineResult,
@@ -24,12 +17,13 @@ import {
   type Session,
   shareOfTime,
 } from './session.ts'
-import { assertQuorumRemains, drainNodes } from './vacate.ts'
+import { namesOf, onProxmoxNode, placementDoubt, survey, type Surveyed } from './survey.ts'
+import { assertQuorumRemains, type Cordons, drainNodes } from './vacate.ts'
 
 /** A run needs a moment to end after its steps were interrupted. */
 const RUN_ENDS_WITHIN_MS = STEP_GRACE_MS + 15_000
-/** Longer than an SSH dial, and than the Proxmox client's retries. */
-const SURVEY_MS = 15_000
+/** One request to a Proxmox node that has just responded. */
+const HA_QUERY_MS = 5_000
 
 export interface StartRequest extends MaintenanceRequest {
   /** Stop only the VMs on this Proxmox node. */
@@ -45,13 +39,13 @@ export interface StartResult {
   readonly machines: readonly MachineResult<StopOutcome>[]
   /** What the command went past. */
   readonly warnings: readonly ProblemFields[]
+  /** A warning says that a machine may be running, or may start again. */
+  readonly isInDoubt: boolean
 }
 
-interface Surveyed {
-  readonly machine: Machine
-  readonly state: PowerState
-  /** This process runs on it. */
-  readonly isOwn: boolean
+interface StopResult extends MachineResult<StopOutcome> {
+  /** It powered itself off, which Proxmox HA would take for a crash. */
+  readonly mayRestart?: boolean
 }
 
 /**
@@ -68,47 +62,57 @@ export async function startMaintenance(request: StartRequest): Promise<StartResu
   if (denied !== undefined) throw denied
   assertNotDetached(config, spec)
   const keys = fileKeystore(config.state)
-  const earlier = readMaintenance(keys, spec.name)
-  const update = (change: (record: MaintenanceRecord) => Partial<MaintenanceRecord>): MaintenanceRecord => {
-    const empty = { since: instantAt(clock.now()), starts: 0, stopped: [], wereOff: [], drained: [] }
-    const record = readMaintenance(keys, spec.name) ?? empty
-    recordMaintenance(keys, spec.name, { ...record, ...change(record) })
-    return record
-  }
-  update(({ starts }) => ({ starts: starts + 1 }))
+  // On battery, stopping the machines matters more than any record of it.
+  const pause = pauseRecord(request, keys, proxmoxNode === undefined || request.force)
+  const earlier = pause.update(({ starts }) => ({ starts: starts + 1 }))
   try {
-    using lock = await awaitOtherRuns(request, keys)
-    const warnings = lock === undefined ? [stillRunning(spec.name)] : []
+    const warnings: ProblemFields[] = []
+    using _lock = await awaitOtherRuns(request, keys).then((lock) => {
+      if (lock === undefined) warnings.push(stillRunning(spec.name))
+      return lock
+    }, pause.tolerate)
     await using lan = await openCluster(request, keys)
     const session = { ...request, keys, lan, deadline }
 
-    const all = await survey(session)
+    const found = await survey(session)
+    const all = found.machines
+    const doubt = placementDoubt(found, proxmoxNode)
+    if (doubt !== undefined && proxmoxNode !== undefined && !request.force) throw new Problem(doubt)
     const selected = proxmoxNode === undefined ? all : onProxmoxNode(all, proxmoxNode)
     if (selected.length < all.length) {
-      const recordDrained = (nodes: readonly string[]): void =>
-        void update(({ drained }) => ({ drained: union(drained, nodes) }))
-      warnings.push(...(await vacate(session, selected, all, recordDrained)))
+      const record = (nodes: readonly string[]): void =>
+        void pause.update(({ drained }) => ({ drained: union(drained, nodes) }))
+      warnings.push(...(await vacate(session, selected, all, { earlier: earlier.drained, record })))
     }
-    const stopping = namesOf(selected.filter((one) => mustStop(one, request.hosts)))
-    const before = update(({ stopped, wereOff }) => ({
+    const toStop = selected.filter((one) => mustStop(one, request.hosts))
+    const stopping = namesOf(toStop)
+    const before = pause.update(({ stopped, wereOff, strays = [] }) => ({
       stopped: union(stopped, stopping),
+      strays: union(
+        strays,
+        toStop.flatMap(({ strayId }) => strayId ?? []),
+      ),
       wereOff: union(wereOff, namesOf(all.filter(({ state }) => isOff(state)))).filter(
         (name) => !stopped.includes(name) && !stopping.includes(name),
       ),
     }))
 
-    const stop = (role: Machine['role'], withinMs: number): Promise<readonly MachineResult<StopOutcome>[]> =>
+    const stop = (role: Machine['role'], withinMs: number): Promise<readonly StopResult[]> =>
       Promise.all(
         selected
-          .filter(({ machine }) => machine.role === role)
-          .map((one) => stopMachine(session, one, withinMs, before.stopped.includes(one.machine.name))),
+          .filter((one) => one.role === role)
+          .map((one) => stopMachine(session, one, withinMs, before.stopped.includes(one.name))),
       )
     const workers = await stop('worker', shareOfTime(session, 0.6))
-    return { machines: [...workers, ...(await stop('control-plane', shareOfTime(session, 1)))], warnings }
+    const results = [...workers, ...(await stop('control-plane', shareOfTime(session, 1)))]
+    const doubts = [doubt, restartDoubt(results), pause.failure()].filter((one) => one !== undefined)
+    return {
+      machines: results.map(({ name, outcome, reason }) => ({ name, outcome, reason })),
+      warnings: [...warnings, ...doubts],
+      isInDoubt: doubts.length > 0,
+    }
   } catch (error) {
-    const record = readMaintenance(keys, spec.name)
-    const isUntouched = record?.starts === 1 && record.stopped.length + record.drained.length === 0
-    if (earlier === undefined && isUntouched) forgetMaintenance(keys, spec.name)
+    if (earlier.starts === 0) pause.forgetIfUntouched()
     throw error
   }
 }
@@ -133,37 +137,15 @@ function stillRunning(cluster: string): ProblemFields {
   }
 }
 
-function survey(session: Session): Promise<readonly Surveyed[]> {
-  const withinMs = Math.min(SURVEY_MS, shareOfTime(session, 0.25))
-  return Promise.all(
-    session.lan.spec.machines.map(async (machine) => {
-      const [state, isOwn] = await Promise.all([
-        readPower(session, machine, withinMs),
-        isOwnMachine(session, machine, withinMs),
-      ])
-      return { machine, state, isOwn }
-    }),
-  )
-}
-
-/**
- * A VM may have been migrated, so the spec says where it is only if Proxmox does not.
- * @throws Problem `maintenance.no-vms`
- */
-function onProxmoxNode(all: readonly Surveyed[], node: string): readonly Surveyed[] {
-  const nodeOf = ({ machine, state }: Surveyed): string | undefined => {
-    if (state.kind === 'vm') return state.power.node
-    return machine.kind === 'vm' ? machine.node : undefined
+function restartDoubt(results: readonly StopResult[]): ProblemFields | undefined {
+  const names = results.filter(({ mayRestart }) => mayRestart).map(({ name }) => name)
+  if (names.length === 0) return undefined
+  return {
+    code: 'maintenance.may-restart',
+    what: `Proxmox HA may restart what was shut down over SSH: ${names.join(', ')}`,
+    remedy: 'Run this again when Proxmox accepts requests, or shut these VMs down in Proxmox.',
+    retry: 'later',
   }
-  const selected = all.filter((one) => nodeOf(one) === node)
-  if (selected.length > 0) return selected
-  const nodes = [...new Set(all.flatMap((one) => nodeOf(one) ?? []))]
-  throw new Problem({
-    code: 'maintenance.no-vms',
-    what: `the cluster has no VM on Proxmox node "${node}"`,
-    remedy: nodes.length === 0 ? 'Leave out --proxmox-node.' : `Its VMs are on ${listNames(nodes)}.`,
-    retry: 'never',
-  })
 }
 
 /**
@@ -174,7 +156,7 @@ async function vacate(
   session: Session,
   selected: readonly Surveyed[],
   all: readonly Surveyed[],
-  recordDrained: (nodes: readonly string[]) => void,
+  cordons: Cordons,
 ): Promise<readonly ProblemFields[]> {
   const warnings: ProblemFields[] = []
   const check = (result: unknown): void => {
@@ -183,21 +165,22 @@ async function vacate(
     warnings.push({ code: result.code, what: result.what, retry: result.retry })
   }
   // A machine that is left running still goes down with its Proxmox node.
-  const leaving = namesOf(selected.filter(({ state }) => !isOff(state)))
+  const leaving = selected.filter(({ state }) => !isOff(state))
   const off = namesOf(all.filter(({ state }) => isOff(state)))
   check(
-    await attempt(session, shareOfTime(session, 0.2), (context) => assertQuorumRemains(session, leaving, off, context)),
+    await attempt(session, shareOfTime(session, 0.2), (context) => assertQuorumRemains(session, leaving, all, context)),
   )
   const stopping = namesOf(selected.filter((one) => mustStop(one, false)))
   if (stopping.length === 0) return warnings
   const drained = await attempt(session, shareOfTime(session, 0.5), (context) =>
-    drainNodes(session, stopping, recordDrained, context),
+    drainNodes(session, stopping, off, cordons, context),
   )
   check(drained instanceof Problem ? notDrained(session.spec.name, drained) : drained)
   return warnings
 }
 
 function notDrained(cluster: string, cause: Problem): Problem {
+  if (cause.code === 'maintenance.not-drained') return cause
   return new Problem(
     {
       code: 'maintenance.not-drained',
@@ -219,9 +202,8 @@ async function stopMachine(
   surveyed: Surveyed,
   withinMs: number,
   wasStopped: boolean,
-): Promise<MachineResult<StopOutcome>> {
-  const { machine, state, isOwn } = surveyed
-  const { name } = machine
+): Promise<StopResult> {
+  const { name, machine, state, isOwn } = surveyed
   if (state.kind === 'off-limits') return { name, outcome: 'not-stopped', reason: state.reason }
   if (isOff(state)) return { name, outcome: 'already-off' }
   if (!mustStop(surveyed, session.hosts)) {
@@ -240,9 +222,9 @@ async function stopMachine(
   }
   // The guest can still shut itself down if Proxmox is unreachable, or a backup has locked the VM.
   const leftMs = until - monotonicNow(session.clock)
-  if (leftMs > 0) {
+  if (leftMs > 0 && machine !== undefined) {
     const failure = await attempt(session, leftMs, (context) => powerOffOverSsh(session, machine, context))
-    if (!(failure instanceof Problem)) return { name, outcome: 'stopped' }
+    if (!(failure instanceof Problem)) return { name, outcome: 'stopped', mayRestart: await mayRestart(session, state) }
     const isExpected = state.kind === 'host' && (wasStopped || machine.optional)
     if (isExpected && failure.code === 'ssh.unreachable') return { name, outcome: 'already-off' }
     failures.push(failure.what)
@@ -250,10 +232,12 @@ async function stopMachine(
   return { name, outcome: 'not-stopped', reason: failures.join('; ') || 'no time was left' }
 }
 
-function namesOf(list: readonly Surveyed[]): readonly string[] {
-  return list.map(({ machine }) => machine.name)
+/** False only for an existing host, or if Proxmox says that HA does not manage the VM. */
+async function mayRestart(session: Session, state: PowerState): Promise<boolean> {
+  if (state.kind !== 'vm') return state.kind !== 'host'
+  return (await attempt(session, HA_QUERY_MS, () => state.power.isHaManaged())) !== false
 }
 
-function union(a: readonly string[], b: readonly string[]): string[] {
+function union<Item>(a: readonly Item[], b: readonly Item[]): Item[] {
   return [...new Set([...a, ...b])]
 }

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { storedSpec } from '../../../runner/agent/stored-spec.ts'
@@ -13,6 +13,7 @@ import {
   recordMaintenance,
 } from '../../../runner/state/maintenance.ts'
 import { endMaintenance } from '../../../runner/workflows/maintenance/end.ts'
+import { openCluster } from '../../../runner/workflows/maintenance/session.ts'
 import { type StartRequest, startMaintenance } from '../../../runner/workflows/maintenance/start.ts'
 import { put } from '../../../sim/kube/object.ts'
 import { builtSpec } from '../../../src/core/spec/built-spec.ts'
@@ -181,9 +182,13 @@ describe('kubeadm on VMs', () => {
     })
   })
 
-  test("warns of another cluster's VMs on the Proxmox node, until they are stopped", async () => {
+  test("warns of another cluster's VMs that have migrated to the Proxmox node, until they are stopped", async () => {
     const { repository } = (await request({})).spec
-    const lab = { file: 'clusters/lab/cluster.yaml', text: spec.replace('name: home', 'name: lab'), repository }
+    const lab = {
+      file: 'clusters/lab/cluster.yaml',
+      text: spec.replace('name: home', 'name: lab').replaceAll('pve2', 'pve1'),
+      repository,
+    }
     recordAppliedFile(site.keys, 'local', 'lab', lab)
     onTestFinished(() => {
       rmSync(site.keys.path('clusters/local/lab'), { recursive: true })
@@ -258,7 +263,47 @@ describe('kubeadm on VMs', () => {
       onTestFinished(() => control().setConfig(vmid, { lock: undefined }))
     }
     await site.world.hosts.crash('w-2')
-    expect(outcomes(await start())).toMatchObject({ 'w-1': 'stopped', 'w-2': 'not-stopped', 'cp-1': 'stopped' })
+    const result = await start()
+    expect(outcomes(result)).toMatchObject({ 'w-1': 'stopped', 'w-2': 'not-stopped', 'cp-1': 'stopped' })
+    expect([off().length, result.warnings]).toEqual([5, []])
+  })
+
+  test('without Proxmox, refuses to empty one node, and stops the whole cluster in doubt', async () => {
+    const { config: working } = await request({})
+    const lab = { ...working.connections['lab']!, tokenFile: join(site.folder, 'missing') }
+    const config = { ...working, connections: { lab } }
+    await expect(start({ config, proxmoxNode: 'pve2' })).rejects.toMatchObject({
+      code: 'maintenance.placement-unknown',
+    })
+    expect([off(), await cordoned(), isPaused()]).toEqual([[], [], false])
+    expect(await start({ config })).toMatchObject({
+      isInDoubt: true,
+      warnings: [{ code: 'maintenance.placement-unknown' }, { code: 'maintenance.may-restart' }],
+    })
+    expect(off()).toHaveLength(5)
+  })
+
+  test('stops and starts a VM that the spec no longer lists', async () => {
+    const applied = (await request({})).spec
+    const without = { spec: { ...applied, machines: applied.machines.filter(({ name }) => name !== 'cp-3') } }
+    expect(outcomes(await start({ ...without, proxmoxNode: 'pve2' }))).toEqual({ 'w-2': 'stopped', 'cp-3': 'stopped' })
+    const ended = await end(without)
+    expect([outcomes(ended)['cp-3'], ended.problem, off(), await cordoned()]).toEqual(['started', undefined, [], []])
+  })
+
+  test('stops the whole cluster, but not one Proxmox node, if neither record nor lock can be written', async () => {
+    const blocked = ['maintenance/home.json', 'locks/home.sqlite'].map((name) => site.keys.path(name))
+    using cleanup = new DisposableStack()
+    for (const path of blocked) {
+      rmSync(path, { force: true })
+      mkdirSync(path, { recursive: true })
+      cleanup.defer(() => rmSync(path, { recursive: true }))
+    }
+    await expect(start({ proxmoxNode: 'pve2' })).rejects.toMatchObject({ code: 'EISDIR' })
+    expect(await cluster.run('maintenance', 'start', 'home', '--json')).toMatchObject({
+      status: 2,
+      json: [{ warnings: [{ code: 'maintenance.not-recorded' }] }],
+    })
     expect(off()).toHaveLength(5)
   })
 
@@ -344,6 +389,19 @@ describe('kubeadm on VMs', () => {
     let skipped = 0
     const { warnings } = await start({ clock, timeoutMs: 400_000, progress: () => void (skipped = 80_000) })
     expect([warnings.map(({ code }) => code), off().length]).toEqual([['maintenance.run-interrupted'], 5])
+  })
+
+  // Last, because the VM stays under HA.
+  test('knows which VMs HA manages, and where those of an offline node are', async () => {
+    control().manageByHa(VMS['w-1'])
+    await using lan = await openCluster(await request({}), site.keys)
+    const workers = lan.spec.machines.filter(({ role }) => role === 'worker')
+    const managed = workers.map(async (machine) => (await lan.providers.vm.power(machine, lan))!.isHaManaged())
+    expect(await Promise.all(managed)).toEqual([true, false])
+    using cleanup = new DisposableStack()
+    control().setNode('pve2', { offline: true })
+    cleanup.defer(() => control().setNode('pve2', { offline: false }))
+    expect((await lan.providers.vm.locate('lab', lan)).nodes.get('w-2')).toBe('pve2')
   })
 })
 

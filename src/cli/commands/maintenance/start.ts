@@ -1,4 +1,4 @@
-import { fileKeystore, startMaintenance } from '../../../../runner/index.ts'
+import { fileKeystore, isInMaintenance, startMaintenance } from '../../../../runner/index.ts'
 import { visible } from '../../../core/report/escape.ts'
 import type { CommandSpec } from '../../command.ts'
 import { invalidOption } from '../../init/invalid-option.ts'
@@ -15,7 +15,7 @@ export const maintenanceStart: CommandSpec<
   argumentText: 'Cluster name',
   options: [
     ['--proxmox-node <name>', 'Drain and stop only the VMs on this Proxmox node'],
-    ['--force', 'With --proxmox-node: go on if etcd would lose quorum or a drain fails'],
+    ['--force', 'With --proxmox-node: go on if etcd would lose quorum, a drain fails or Proxmox does not respond'],
     ['--hosts', 'Also power off existing hosts, which Slipway cannot power on again'],
     ['--timeout <duration>', 'Time limit for the whole command (default: 5m)'],
   ],
@@ -26,7 +26,7 @@ export const maintenanceStart: CommandSpec<
   exits: {
     0: 'every machine is off, or was left running on purpose',
     1: 'error or refusal; no machine was stopped',
-    2: 'a machine may still be running; the others were stopped',
+    2: 'a machine may still be running or start again, or the pause was not recorded; the others were stopped',
     130: 'interrupted',
   },
   run: (call) =>
@@ -38,13 +38,13 @@ export const maintenanceStart: CommandSpec<
       const cluster = request.spec.name
       const result = await startMaintenance({ ...request, proxmoxNode, hosts })
       const keys = fileKeystore(request.config.state)
-      const others = proxmoxNode === undefined ? [] : await otherClusterWarnings(keys, cluster, proxmoxNode)
+      const others = proxmoxNode === undefined ? [] : await otherClusterWarnings(keys, request, proxmoxNode)
       const warnings = [...result.warnings, ...others].map(withoutSecrets)
       for (const { what, code, remedy } of warnings)
         call.print(`! ${visible(what)} (${code})\n${remedy ? `  → ${visible(remedy)}\n` : ''}`)
       const machines = reportMachines(call, result.machines)
-      call.print(maintenanceText(cluster, undefined, call.invocation))
+      if (isInMaintenance(keys, cluster)) call.print(maintenanceText(cluster, undefined, call.invocation))
       call.json({ cluster, machines, warnings })
-      return machines.some(({ outcome }) => outcome === 'not-stopped') ? 2 : 0
+      return result.isInDoubt || machines.some(({ outcome }) => outcome === 'not-stopped') ? 2 : 0
     }),
 }
