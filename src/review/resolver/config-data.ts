@@ -81,7 +81,7 @@ export class ConfigData {
     for (const key of isRecord(inline) ? Object.keys(inline) : [])
       values.set(key, textAt(inline, key).replaceAll('\n', ''))
     // Without any variable, Flux does not even apply defaults.
-    return values.size === 0 && complete ? undefined : { values, complete }
+    return values.size === 0 && complete ? undefined : { values, complete, parse: (text) => this.#reader.parse(text) }
   }
 }
 

@@ -5,8 +5,7 @@ import { isRecord, listAt, textAt, textsAt, valueAt } from '../../core/base/reco
 import { groupOf } from '../../core/gitops/documents.ts'
 import { generatorFiles } from './config-data.ts'
 import { isClusterScoped } from './kinds.ts'
-import type { Kustomization } from './kustomize.ts'
-import type { Build, BuildError, Resource } from './model.ts'
+import type { Build, BuildError, Kustomization, Resource } from './model.ts'
 import { missingPath, selector } from './patches.ts'
 import type { ManifestReader } from './reader.ts'
 

@@ -6,7 +6,7 @@ import { imageOverride, withImages } from './images.ts'
 import { isClusterScoped } from './kinds.ts'
 import { checkDuplicates, checkFields, checkPatch, FIELD_NAMES, rejectMissing } from './kustomize-errors.ts'
 import { labelSettings, withLabels } from './labels.ts'
-import { type Build, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
+import { type Build, concatBuilds, EMPTY_BUILD, type Kustomization, type Resource, unresolvedBuild } from './model.ts'
 import { applyPatch, selector, withBody, withScope } from './patches.ts'
 import { childPath, directoryOf, joinPath } from '../../core/base/paths.ts'
 import { type ManifestReader, resource } from './reader.ts'
@@ -15,13 +15,6 @@ export const KUSTOMIZATION_FILES = ['kustomization.yaml', 'kustomization.yml', '
 
 /** The most kustomizations that may include each other. */
 const MAX_NESTING = 30
-
-/** A kustomization and where it is. `file` may also be the Flux Kustomization or Application that supplies the fields. */
-export interface Kustomization {
-  readonly fields: unknown
-  readonly file: string
-  readonly directory: string
-}
 
 export function kustomizationIn(reader: ManifestReader, directory: string): string | undefined {
   return KUSTOMIZATION_FILES.map((name) => childPath(directory, name)).find((path) => reader.isFile(path))

@@ -183,6 +183,13 @@ export interface Generator {
   readonly directory: string
 }
 
+/** A kustomization and where it is. `file` may also be the Flux Kustomization or Application that supplies the fields. */
+export interface Kustomization {
+  readonly fields: unknown
+  readonly file: string
+  readonly directory: string
+}
+
 /** The output of a directory or a file. */
 export interface Build {
   readonly resources: readonly Resource[]

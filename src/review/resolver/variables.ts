@@ -1,11 +1,13 @@
 import { type Fields, isRecord, textAt, valueAt } from '../../core/base/records.ts'
-import { asYaml11, parseManifest } from '../../core/gitops/documents.ts'
+import { asYaml11, type ParsedFile } from '../../core/gitops/documents.ts'
 
 /** Flux's `postBuild` variables. A value is `undefined` if it is in a Secret or cannot be read. */
 export interface Variables {
   readonly values: ReadonlyMap<string, string | undefined>
   /** False if a source is not in Git, and may define more. */
   readonly complete: boolean
+  /** Parses the result of a substitution, within the review's limits. */
+  readonly parse: (text: string) => ParsedFile
 }
 
 /** Longer than any name or size. Longer values are not substituted, so that an object cannot grow without bound. */
@@ -22,7 +24,7 @@ export function substitute(body: Fields, variables: Variables | undefined): Fiel
   if (!hasReferences.has(body)) hasReferences.set(body, JSON.stringify(body).includes('${'))
   if (hasReferences.get(body) === false || isExempt(body)) return body
   const inText = (text: string): string => substituteText(text, variables)
-  return mapStrings(body, (text) => reparsed(text, inText(text)), inText) as Fields
+  return mapStrings(body, (text) => reparsed(text, inText(text), variables), inText) as Fields
 }
 
 /** Strings that kustomize prints in quotes or as a block. It keeps no quotes from the file. */
@@ -31,9 +33,9 @@ const QUOTED = /^[\s#,[\]{}&*!|>'"%@`]|^[-?:](?:\s|$)|^(?:---|\.\.\.)|:(?:\s|$)|
 const ORDINARY = /^[a-z/][\w./@-]{5,}$/i
 
 /** Flux substitutes in kustomize's output and parses it again, so `${ENABLED}` can become a boolean, a number or a list. */
-function reparsed(original: string, text: string): unknown {
+function reparsed(original: string, text: string, { parse }: Variables): unknown {
   if (text === original || text.includes('${') || QUOTED.test(original) || ORDINARY.test(text)) return text
-  const value = valueAt(asYaml11(parseManifest(`value: ${text}`).documents[0]), 'value')
+  const value = valueAt(asYaml11(parse(`value: ${text}`).documents[0]), 'value')
   return value === undefined ? text : value
 }
 
