@@ -3,6 +3,7 @@ import { hostedForge } from '../core/model/forges.ts'
 import type { App } from '../app/app.ts'
 import { countClusters } from '../app/state/cluster-counts.ts'
 import { listAll } from '../app/state/update-document.ts'
+import { rejectingForges } from '../app/events/forge-access.ts'
 import { receiveWebhook } from '../app/events/receive-webhook.ts'
 import { storeProbe } from '../app/state/store-health.ts'
 import { Problem } from '../core/base/problem.ts'
@@ -72,7 +73,13 @@ export function buildHandler(app: App, options: HandlerOptions = {}): Hono {
   handler.route('/', dashboardRoutes(app, options.dashboard))
   handler.get('/healthz', async (c) => {
     try {
-      return c.json({ ok: true, time: await probeStore() }, 200, { 'cache-control': 'no-store' })
+      const time = await probeStore()
+      const problems = (await rejectingForges(app)).map((rejection) => ({ code: 'forge.unauthorized', ...rejection }))
+      // Only a monitor asks for `strict`. A restart would not fix the credentials, and runners still need the app.
+      const ok = problems.length === 0 || c.req.query('strict') === undefined
+      return c.json({ ok, time, ...(problems.length > 0 && { problems }) }, ok ? 200 : 503, {
+        'cache-control': 'no-store',
+      })
     } catch (error) {
       app.log.error('health check failed: cannot read or write the store', { error })
       return c.json({ ok: false }, 503)

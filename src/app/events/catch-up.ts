@@ -15,6 +15,7 @@ import {
 import { listAll, updateDocument } from '../state/update-document.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
 import { findChangedPullRequests } from './changed-pull-requests.ts'
+import { listRepositories } from './forge-access.ts'
 import { findMissedCommands } from './missed-commands.ts'
 import { findMissedMerges } from './missed-merges.ts'
 import { deliveryTask } from './process-delivery.ts'
@@ -52,7 +53,7 @@ export const listRepositoriesTask: TaskDefinition<{ readonly forge: ForgeName; r
     await guarded(app, `token for ${name}`, () => recordAppToken(app, forge))
     await guarded(app, `repositories on ${name}`, async () => {
       const { serves } = app.settings
-      const served = (await forge.repositories()).filter((info) => serves?.(info) ?? true)
+      const served = (await listRepositories(app, forge)).filter((info) => serves?.(info) ?? true)
       // A task's key has only the ID, and the list has names.
       if (serves !== undefined) for (const info of served) await recordRepository(app, info)
       const ids = served.map(({ id }) => id).sort()
@@ -62,7 +63,7 @@ export const listRepositoriesTask: TaskDefinition<{ readonly forge: ForgeName; r
       if (serves !== undefined && before !== undefined)
         for (const info of served) if (!known.has(info.id)) await scheduleTask(app, syncDefaultBranchTask, info)
       await updateDocument<RepositoriesDocument>(app.store, keys.repositories(name), (current) =>
-        String(current?.ids) === String(ids) ? undefined : { ids },
+        String(current?.ids) === String(ids) && current?.rejectedSince === undefined ? undefined : { ids },
       )
       // Webhooks that were sent while the app was down are lost.
       for (const id of ids) {

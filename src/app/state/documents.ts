@@ -450,7 +450,11 @@ const RepositoryRunnerDocument = z.object({ id: z.string() })
 export type RepositoryRunnerDocument = Infer<typeof RepositoryRunnerDocument>
 
 /** The repositories that the app has access to. `repositories/<forge>` */
-const RepositoriesDocument = z.object({ ids: Names })
+const RepositoriesDocument = z.object({
+  ids: Names,
+  /** Set while the forge rejects the app's credentials. `ids` is then the last known list. */
+  rejectedSince: Timestamp.exactOptional(),
+})
 export type RepositoriesDocument = Infer<typeof RepositoriesDocument>
 
 /** The state of the newest job by cluster key, for metrics. `job-states/<shard>` */

@@ -22,6 +22,7 @@ export const Notification = z.object({
     'backup.overdue',
     'backup.drill-failed',
     'key.overdue',
+    'forge.unauthorized',
     'certificate.expiring',
     'updates.succeeded',
     'updates.failed',

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
 import { recordDeployKey } from '../../../src/app/deploy-keys/deploy-key-records.ts'
+import { forgeProblem } from '../../../src/forge/forge-problem.ts'
+import { buildHandler } from '../../../src/http/handler.ts'
 import { POLICY_FILE } from '../../../src/core/spec/layout.ts'
 import type { Facts } from '../../../src/core/model/facts.ts'
 import type { Notification } from '../../../src/core/model/notification.ts'
@@ -63,6 +65,32 @@ test('reports the end of a run once to each destination, also across a restart',
     { type: 'run.succeeded', cluster: 'home', url: expect.stringMatching(`/pull/${number}$`) },
   ])
   expect(chat.received).toEqual(phone.received)
+})
+
+test('reports rejected forge credentials daily and to monitors, but not a brief rejection or an outage', async () => {
+  const { h, phone } = await start()
+  const handler = buildHandler(h.app)
+  const list = h.forge.repositories.bind(h.forge)
+  const poll = async (afterMs: number, status?: number) => {
+    h.advance(afterMs)
+    const failure = forgeProblem('github', 'listing', { status, message: '' }, undefined)
+    Object.assign(h.forge, { repositories: status === undefined ? list : () => Promise.reject(failure) })
+    await h.catchUp()
+    return [phone.of('forge.unauthorized').length, (await handler.request('/healthz?strict')).status]
+  }
+  expect(await poll(MINUTE_MS, 502)).toEqual([0, 200])
+  expect(await poll(MINUTE_MS, 401)).toEqual([0, 503])
+  expect(await poll(MINUTE_MS)).toEqual([0, 200])
+
+  expect(await poll(MINUTE_MS, 401)).toEqual([0, 503])
+  expect(await poll(MINUTE_MS, 401)).toEqual([1, 503])
+  expect(await poll(MINUTE_MS, 502)).toEqual([1, 503])
+  expect(await poll(23 * HOUR_MS, 401)).toEqual([1, 503])
+  expect(await poll(HOUR_MS, 403)).toEqual([2, 503])
+  const probe = await handler.request('/healthz')
+  expect(probe.status).toBe(200)
+  expect(await probe.json()).toMatchObject({ problems: [{ code: 'forge.unauthorized', forge: 'github' }] })
+  expect(await poll(24 * HOUR_MS)).toEqual([2, 200])
 })
 
 test('reports a failed run even if the next job replaces it at once', async () => {
