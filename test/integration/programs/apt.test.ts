@@ -24,9 +24,9 @@ const files = new Map<string, string>()
 const faults = new Map<string, 'gone' | 'down'>()
 const server = createServer(({ url = '', socket }, response) => {
   const fault = faults.get(url.split('/')[2] ?? '')
-  if (fault === 'down') return void socket.destroy()
   const body = fault === 'gone' ? undefined : files.get(url)
-  response.writeHead(body === undefined ? 404 : 200).end(body)
+  if (fault === 'down') socket.destroy()
+  else response.writeHead(body === undefined ? 404 : 200).end(body)
 })
 
 const write = (path: string, text: string): void => writeFileSync(join(root, path), text)
@@ -92,7 +92,8 @@ function writeSources(securityKey = 'valid.asc'): void {
 beforeEach(async () => {
   faults.clear()
   writeSources()
-  expect(await listUpdates('all')).toEqual(['updates=fix', 'tool'])
+  const listed = (await listUpdates('all')).join(' ')
+  if (listed !== 'updates=fix tool') throw new Error(`the healthy archives gave "${listed}"`)
 })
 
 afterAll(async () => {
