@@ -66,8 +66,8 @@ export interface Power {
   start(context: ActionContext): Promise<void>
   /** Waits until the guest has shut down. A slow guest keeps its power, because it may still be writing. */
   shutDown(context: ActionContext): Promise<void>
-  /** True if a high-availability manager starts the machine again when it powers itself off. */
-  isHaManaged(): Promise<boolean>
+  /** True if a high-availability manager starts the machine again when it powers itself off. Not read for a stray. */
+  readonly isHaManaged: boolean
 }
 
 /** A VM with this cluster's marker that the spec does not list, such as one that is being replaced. */

@@ -1,5 +1,4 @@
 import { Problem } from '../../../src/core/base/problem.ts'
-import { isRecord } from '../../../src/core/base/records.ts'
 import { markedMachine, ownerMark } from '../../../src/core/model/owner-mark.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { monotonicNow } from '../../../src/ports/clock.ts'
@@ -9,6 +8,7 @@ import type { Lan } from '../../lan/lan.ts'
 import type { Placement, Power } from '../../lan/provider.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { proxmoxApi } from './connect.ts'
+import { offlineNodes, readNodes } from './nodes.ts'
 import { isBeingCreated, ownedVm, vmPath } from './owned-vm.ts'
 
 /** The HA manager works in rounds of 10 s. */
@@ -26,7 +26,7 @@ export async function vmPower(machine: Machine, lan: Lan): Promise<Power | undef
 export async function locateVms(connection: string, lan: Lan): Promise<Placement> {
   const { spec } = lan
   const api = proxmoxApi(lan, connection)
-  const { read, unread } = await api.vms()
+  const { read, unread } = await api.vms(offlineNodes(await readNodes(api)))
   const listed = new Map(
     spec.machines.flatMap((machine) =>
       machine.kind === 'vm' && spec.providers[machine.provider]?.connection === connection
@@ -51,10 +51,7 @@ export async function locateVms(connection: string, lan: Lan): Promise<Placement
 
 function powerOf(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan): Power {
   return {
-    async isHaManaged() {
-      const status = await api.get(`${vmPath(vm)}/status/current`)
-      return !(isRecord(status) && isRecord(status['ha']) && Number(status['ha']['managed']) === 0)
-    },
+    isHaManaged: vm.haState !== undefined,
     node: vm.node,
     isRunning: vm.running,
     start: (context) => powerOn(api, vm, lan, context),

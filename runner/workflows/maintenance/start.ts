@@ -22,8 +22,6 @@ import { assertQuorumRemains, type Cordons, drainNodes } from './vacate.ts'
 
 /** A run needs a moment to end after its steps were interrupted. */
 const RUN_ENDS_WITHIN_MS = STEP_GRACE_MS + 15_000
-/** One request to a Proxmox node that has just responded. */
-const HA_QUERY_MS = 5_000
 
 export interface StartRequest extends MaintenanceRequest {
   /** Stop only the VMs on this Proxmox node. */
@@ -224,7 +222,7 @@ async function stopMachine(
   const leftMs = until - monotonicNow(session.clock)
   if (leftMs > 0 && machine !== undefined) {
     const failure = await attempt(session, leftMs, (context) => powerOffOverSsh(session, machine, context))
-    if (!(failure instanceof Problem)) return { name, outcome: 'stopped', mayRestart: await mayRestart(session, state) }
+    if (!(failure instanceof Problem)) return { name, outcome: 'stopped', mayRestart: mayRestart(state) }
     const isExpected = state.kind === 'host' && (wasStopped || machine.optional)
     if (isExpected && failure.code === 'ssh.unreachable') return { name, outcome: 'already-off' }
     failures.push(failure.what)
@@ -233,9 +231,8 @@ async function stopMachine(
 }
 
 /** False only for an existing host, or if Proxmox says that HA does not manage the VM. */
-async function mayRestart(session: Session, state: PowerState): Promise<boolean> {
-  if (state.kind !== 'vm') return state.kind !== 'host'
-  return (await attempt(session, HA_QUERY_MS, () => state.power.isHaManaged())) !== false
+function mayRestart(state: PowerState): boolean {
+  return state.kind === 'vm' ? state.power.isHaManaged : state.kind !== 'host'
 }
 
 function union<Item>(a: readonly Item[], b: readonly Item[]): Item[] {

@@ -396,7 +396,7 @@ describe('kubeadm on VMs', () => {
     control().manageByHa(VMS['w-1'])
     await using lan = await openCluster(await request({}), site.keys)
     const workers = lan.spec.machines.filter(({ role }) => role === 'worker')
-    const managed = workers.map(async (machine) => (await lan.providers.vm.power(machine, lan))!.isHaManaged())
+    const managed = workers.map(async (machine) => (await lan.providers.vm.power(machine, lan))!.isHaManaged)
     expect(await Promise.all(managed)).toEqual([true, false])
     using cleanup = new DisposableStack()
     control().setNode('pve2', { offline: true })
