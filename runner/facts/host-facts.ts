@@ -210,6 +210,7 @@ function parseHostFacts(stdout: string, mark: string | undefined): Omit<HostFact
     ...datastore(text('datastore')),
     ...(/^(true|false)$/.test(text('encrypted')) ? { secretsEncryption: text('encrypted') === 'true' } : {}),
     ...(owner === mark && reported.get('shared-token') === 'yes' ? { sharedK3sToken: true } : {}),
+    ...(owner === mark && reported.get('k3s-stopped') === 'yes' ? { k3sStopped: true } : {}),
     ...(owner === mark && reported.get('swap') === 'yes' ? { swap: true } : {}),
     ...(owner === mark && cloudInitName !== '' ? { cloudInitName } : {}),
     ...(owner === mark && reported.get('joining') === 'yes' ? { joining: true } : {}),

@@ -11,11 +11,12 @@ import { removeK3sNode } from './remove-k3s-node.ts'
 import { asRenewal, hasValidCertificates, renewK3sCertificates } from './renew-k3s-certificates.ts'
 import { k3sSecrets, restoreK3s } from './restore.ts'
 import { k3sEtcd, k3sSqlite } from './snapshot.ts'
+import { startStoppedServer } from './start-stopped-server.ts'
 import { shellScript } from '../../host/shell-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 
 export const k3s = {
-  actions: { 'init-k3s': initK3s, 'join-k3s': joinK3s, 'join-tailnet': joinTailnet },
+  actions: { 'init-k3s': initK3s, 'join-k3s': joinK3s, 'join-tailnet': joinTailnet, 'start-k3s': startStoppedServer },
   renewCertificates: {
     check: async (step, lan, context) =>
       (await hasValidCertificates(asRenewal(step), lan, context)) ? 'done' : 'needed',

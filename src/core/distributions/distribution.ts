@@ -52,6 +52,8 @@ export interface Distribution<K extends Kubernetes = Kubernetes> {
   planUpgrade(context: PlanContext<K>, draft: PlanDraft, view: MachineView, order: UpgradeOrder): readonly StepId[]
   /** Updates the control planes' settings and whatever serves the API endpoint. Runs after all other changes. */
   planControlPlane(context: PlanContext<K>, draft: PlanDraft): void
+  /** Plans what may bring an unreachable API back over SSH. The context has only the machines that were nodes. */
+  planRepairs(context: PlanContext<K>, draft: PlanDraft): void
 
   readonly certificates: CertificateRules
   readonly removal: RemovalRules<K>

@@ -274,6 +274,8 @@ export interface HostFacts {
   readonly secretsEncryption?: boolean
   /** Set on a K3s server without an agent token: its agents join with the server token. */
   readonly sharedK3sToken?: true
+  /** Set on a K3s server whose service is stopped, unless a restore or a removal stopped it. */
+  readonly k3sStopped?: true
   /** The host's address in the spec's tailnet. Absent until it has joined. */
   readonly tailnet?: string
   /** The expiry date of its tailnet login, e.g. `2027-05-20`. Absent if it does not expire or has no tailnet. */

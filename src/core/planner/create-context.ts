@@ -40,6 +40,8 @@ function createView(spec: BuiltSpec, facts: Facts, machine: Machine): MachineVie
   const node = getOwn(facts.kubernetes?.nodes ?? {}, machine.name)
   const host = presence === 'missing' ? undefined : getOwn(facts.machines, machine.name)?.host
   const wiped = isWiped(host, node)
+  // The facts leave a machine out if neither its provider nor its host responded.
+  const isOff = host === undefined ? presence === 'unobserved' && node?.ready !== true : !host.reachable
   return {
     machine,
     mark: ownerMark(spec, machine.name),
@@ -49,7 +51,7 @@ function createView(spec: BuiltSpec, facts: Facts, machine: Machine): MachineVie
     ...optional('host', wiped ? withoutRecipe(host) : host),
     ...optional('node', node),
     rebuilt: wiped || (node !== undefined && (presence === 'missing' || node.leaving === true)),
-    skipped: machine.optional && host?.reachable === false,
+    skipped: machine.optional && isOff,
     unverified:
       facts.kubernetes === undefined &&
       host === undefined &&

@@ -1,19 +1,28 @@
 // Planning while the Kubernetes API is unreachable.
 import type { ProblemFields } from '../base/problem.ts'
+import { distributionOf } from '../distributions/index.ts'
 import { API_UNREACHABLE, type Plan } from '../model/plan.ts'
 import { type ApiOutage, apiOutage, describeLastSeen } from '../model/observations.ts'
-import { isApiUnreachable, isRepairOnly, type PlanContext, wasMember } from '../planning/context.ts'
+import { isApiUnreachable, isRepairOnly, type MachineView, type PlanContext, wasMember } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { infrastructures } from '../providers/index.ts'
 import { createPlanContext } from './create-context.ts'
 import { planAwaitCluster } from './nodes.ts'
 import { preflight } from './preflight/index.ts'
 
-/** Plans what may bring the API back: the known nodes' instances get their size from the spec, and are started. */
-export function planRepairs(context: PlanContext, draft: PlanDraft): void {
+/**
+ * Plans what may bring the API back: the known nodes' instances get their size from the spec and are started, and the
+ * distribution repairs what it can over SSH.
+ * @returns The machines whose instances change.
+ */
+export function planRepairs(context: PlanContext, draft: PlanDraft): readonly MachineView[] {
   const machines = context.machines.filter((view) => wasMember(context, view) && view.presence !== 'missing')
-  for (const infrastructure of infrastructures) infrastructure.plan({ ...context, machines }, draft)
-  planAwaitCluster({ ...context, machines }, draft)
+  const members = { ...context, machines }
+  for (const infrastructure of infrastructures) infrastructure.plan(members, draft)
+  const changed = new Set(draft.steps.map(({ machine }) => machine))
+  distributionOf(context.spec).planRepairs(members, draft)
+  planAwaitCluster(members, draft)
+  return machines.filter(({ machine }) => changed.has(machine.name))
 }
 
 /** Rejects what the cluster as last seen rules out for good, such as a changed address or an immutable setting. */

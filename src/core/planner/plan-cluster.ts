@@ -55,20 +55,24 @@ export function planCluster(
   if (spec.lifecycle === 'destroy') return planDestruction(observed)
   const outage = apiOutage(facts)
   const context = outage === undefined ? observed : deferRemovals(observed)
+  const draft = new PlanDraft()
+  planExpiredCertificates(context, draft)
+  const renews = draft.steps.length > 0
+  const repairs = !renews && isRepairOnly(context)
+  const changedInstances = repairs ? planRepairs(context, draft) : []
+
   const renamed = checkRenames(observed)
+  const found = preflight(context, draft.steps.length > 0 ? changedInstances : undefined)
   // Any other problem with a renamed machine is a consequence of the rename.
-  const others = preflight(context).filter(({ where }) => !renamed.some((one) => one.where === where))
+  const others = found.filter(({ where }) => !renamed.some((one) => one.where === where))
   const problems = [...renamed, ...others, ...checkAdvisories(context)]
   if (problems.length > 0) return { problems }
   const rejected = checkAgainstLastSeen(context)
   if (rejected.length > 0) return { problems: rejected }
 
-  const draft = new PlanDraft()
-  planExpiredCertificates(context, draft)
   // Other changes can be planned only once the API responds again. Until then nothing is created or removed.
-  if (draft.steps.length > 0) return { plan: toPlan({ ...context, leaving: [] }, draft), problems: [] }
-  if (outage !== undefined && isRepairOnly(context)) {
-    planRepairs(context, draft)
+  if (renews) return { plan: toPlan({ ...context, leaving: [] }, draft), problems: [] }
+  if (repairs) {
     // An empty plan would say that the cluster matches its spec.
     if (draft.steps.length === 0) return { problems: [outageProblem(spec.name, outage)] }
     return { plan: toPlan(context, draft), problems: [] }

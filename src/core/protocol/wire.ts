@@ -385,6 +385,7 @@ const CurrentFacts = z.strictObject({
           datastore: z.enum(['etcd', 'sqlite']).optional(),
           secretsEncryption: z.boolean().optional(),
           sharedK3sToken: z.literal(true).optional(),
+          k3sStopped: z.literal(true).optional(),
           tailnet: z.ipv4().optional(),
           tailnetUntil: z.iso.date().optional(),
           joining: z.literal(true).optional(),

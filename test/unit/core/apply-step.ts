@@ -119,6 +119,12 @@ export function factsAfter(step: Step, facts: Facts): Facts {
         'control-plane',
         step,
       )
+    case 'start-k3s':
+      return withHost(facts, step.target.machine, (host) => ({
+        kubeadm: 'this-cluster',
+        ...without(host ?? {}, 'k3sStopped'),
+        reachable: true,
+      }))
     case 'join-tailnet':
       // A new machine's address is only known afterwards, so any tailnet address serves as a placeholder.
       return withHost(facts, step.target.machine, (host) => ({

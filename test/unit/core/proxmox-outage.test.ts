@@ -66,6 +66,17 @@ describe('with a VM on an offline node', () => {
     expect(headline(plan)).toMatch(/^pve3 is offline and the Kubernetes API is unreachable/)
   })
 
+  test('an optional machine is skipped, also by an upgrade', () => {
+    const optional = cluster(vm('w-2', { ...W2, optional: true }))
+    const later = { ...optional, kubernetes: { ...SPEC.kubernetes, version: '1.36.4' } }
+    const nodes = { ...OTHER_NODES, 'w-2': { ...RUNNING.kubernetes!.nodes['w-2']!, ready: false } }
+    for (const facts of [{ ...OFFLINE, kubernetes: { ...RUNNING.kubernetes!, nodes } }, WITHOUT_NODE]) {
+      const machines = planOf(later, facts).steps.map(({ machine }) => machine)
+      expect(machines).toContain('w-1')
+      expect(machines).not.toContain('w-2')
+    }
+  })
+
   test('the cluster is not destroyed', () => {
     expect(codes(DESTROY, WITHOUT_NODE)).toEqual(['plan.destroy-unseen'])
   })
@@ -85,6 +96,33 @@ test.each([
   ])
     expect(codes(spec, facts)).toEqual(expected)
   expect(planOf(SPEC, facts).notes).toContainEqual(expect.stringContaining('no quorum'))
+})
+
+describe('a change to VMs that has to wait for Proxmox', () => {
+  const pending = cluster(vm('w-2', { ...W2, cores: 9 }), vm('w-3', { ...NEW, node: 'pve3' }))
+  const { kubernetes, gitops: _gitops, ...rest } = RUNNING
+  const down: Facts = { ...rest, apiSilent: true, lastSeen: { at: rest.takenAt, kubernetes: kubernetes! } }
+  const cp = RUNNING.machines[CP.name]!
+  const noQuorum = { lab: { ...OFFER, quorum: 'lost' } } as const
+  const ids = (facts: Facts) => planOf(pending, facts).steps.map(({ id }) => id)
+
+  test('does not block the renewal of expired certificates', () => {
+    const machines = {
+      ...RUNNING.machines,
+      [CP.name]: { ...cp, host: { ...cp.host!, certificatesUntil: '2026-01-01' } },
+    }
+    for (const facts of [RUNNING, down])
+      expect(ids({ ...facts, takenAt: '2026-10-01T12:00:00.000Z', machines, offers: noQuorum })).toEqual([
+        `renew-certificates/${CP.name}`,
+      ])
+  })
+
+  test('does not block starting the other VMs, which itself needs quorum', () => {
+    const stopped = { vm: { ...cp.vm!, running: false }, host: { reachable: false, kubeadm: 'none' } } as const
+    const facts = { ...down, machines: { ...down.machines, [CP.name]: stopped } }
+    expect(ids({ ...facts, offers: { lab: OFFER } })).toContain(`start-vm/${CP.name}`)
+    expect(codes(pending, { ...facts, offers: noQuorum })).toEqual(['plan.proxmox-no-quorum'])
+  })
 })
 
 describe('the state of a VM', () => {

@@ -116,3 +116,36 @@ describe('a cluster that was running before its API became unreachable', () => {
     expect(addedRisk(planOf(labelled, stopped), full)).toContainEqual(expect.stringContaining('only repairs'))
   })
 })
+
+describe('a K3s server that was running before its API became unreachable', () => {
+  const repairs = (spec: BuiltSpec, change: (host: HostFacts) => HostFacts, node: object = {}) => {
+    const { nodes, ...rest } = applied(planOf(spec), noFacts('home')).kubernetes!
+    const kubernetes = { ...rest, nodes: { ...nodes, 'cp-1': { ...nodes['cp-1']!, ...node } } }
+    const cp = silent(spec).machines['cp-1']!
+    const facts = {
+      ...silent(spec, { 'cp-1': { ...cp, host: change(cp.host!) } }),
+      lastSeen: { at: '2026-10-01T12:00:00.000Z', kubernetes },
+    }
+    const { plan, problems } = planCluster(spec, blueprint(spec), facts)
+    return plan?.steps.map(({ id }) => id) ?? problems.map(({ code }) => code)
+  }
+
+  test('is started if it is stopped, unless it was leaving', () => {
+    const spec = homeSpec({ kubernetes: k3sOf('1.36.3') })
+    const stop = (one: HostFacts): HostFacts => ({ ...one, k3sStopped: true })
+    expect(repairs(spec, stop)).toEqual(['start-k3s/cp-1', 'await-cluster/home'])
+    expect(repairs(spec, stop, { leaving: true })).toEqual(['plan.api-unreachable'])
+    expect(repairs(spec, (one) => one)).toEqual(['plan.api-unreachable'])
+  })
+
+  test('joins its tailnet again if its login has expired', () => {
+    const tailnet = { connection: 'home-tailnet', interface: 'tailscale0', cidr: '100.64.0.0/10' }
+    const spec = homeSpec({ kubernetes: { ...k3sOf('1.36.3'), tailnet } })
+    const logOut = (one: HostFacts): HostFacts => {
+      const { tailnet: _, ...rest } = one
+      return rest
+    }
+    expect(repairs(spec, logOut)).toEqual(['join-tailnet/cp-1', 'await-cluster/home'])
+    expect(repairs(spec, () => OFF)).toEqual(['plan.api-unreachable'])
+  })
+})

@@ -7,6 +7,7 @@ import type { K3s } from '../../spec/cluster-spec.ts'
 import type { Distribution } from '../distribution.ts'
 import { agentTokenNotes } from './agent-token.ts'
 import { checkDatastore, checkImmutableSettings } from './immutable-settings.ts'
+import { planRepairs } from './plan-repairs.ts'
 import { checkNodeAddress, keyExpiryNotes, planTailnet } from './plan-tailnet.ts'
 import { joinedTailnet } from './tailnet.ts'
 import { k3sSpec } from './spec.ts'
@@ -51,6 +52,7 @@ export const k3s: Distribution<K3s> = {
   planControlPlane() {
     // kube-vip is part of the servers' host recipe.
   },
+  planRepairs,
   certificates: {
     renewedRoles: ['control-plane', 'worker'],
     renewalStep: (common, role) => ({ ...common, k3s: role === 'control-plane' ? 'server' : 'agent' }),

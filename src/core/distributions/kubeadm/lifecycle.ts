@@ -19,6 +19,9 @@ export const kubeadmLifecycle = {
   planNodeNetwork() {
     // Nodes use their machines' own addresses.
   },
+  planRepairs() {
+    // The control plane runs as static pods, which the kubelet restarts.
+  },
   initStep({ blueprint }, { machine }, fields) {
     const documents = getOwn(blueprint.kubeadm, machine.name)
     return { kind: 'init-control-plane', ...fields, config: documents?.config ?? [], files: documents?.files ?? [] }

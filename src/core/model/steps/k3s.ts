@@ -65,4 +65,13 @@ export const k3sSteps = {
     seconds: 30,
     role: 'join',
   }),
+  /** Starts a stopped server while the API is unreachable. It changes no file, and does not wait for quorum. */
+  'start-k3s': defineStep<{
+    readonly target: SshTarget
+    readonly mark: string
+  }>({
+    label: ['starting K3s', 'K3s started'],
+    seconds: 5,
+    role: 'configure',
+  }),
 }

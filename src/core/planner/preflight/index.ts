@@ -3,7 +3,13 @@ import { distributionOf, distributions } from '../../distributions/index.ts'
 import { checkHostDrivers } from '../gpu/plan-driver.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { infrastructures } from '../../providers/index.ts'
-import { type ClusterContext, isRepairOnly, mayBeInCluster, type PlanContext } from '../../planning/context.ts'
+import {
+  type ClusterContext,
+  isRepairOnly,
+  type MachineView,
+  mayBeInCluster,
+  type PlanContext,
+} from '../../planning/context.ts'
 import { engineHosts } from '../gitops.ts'
 import { checkRemainingCapacity } from './capacity.ts'
 import { checkCiliumUpgrade } from './cilium.ts'
@@ -19,8 +25,11 @@ import { checkPlatforms } from '../hosts/platform.ts'
 import { isInThisCluster } from '../../model/membership.ts'
 import { apiOutage } from '../../model/observations.ts'
 
-/** Returns every problem that prevents a plan. */
-export function preflight(context: PlanContext): readonly ProblemFields[] {
+/**
+ * Returns every problem that prevents a plan.
+ * @param repaired - For a plan that has only repairs: the machines whose instances it changes.
+ */
+export function preflight(context: PlanContext, repaired?: readonly MachineView[]): readonly ProblemFields[] {
   const refused = [...checkLogins(context), ...checkSudo(context)]
   // The other checks would draw conclusions from machines that could not be inspected.
   if (refused.length > 0) return refused
@@ -29,7 +38,7 @@ export function preflight(context: PlanContext): readonly ProblemFields[] {
     ...checkPlatforms(context),
     ...checkNewHosts(context),
     ...context.machines.flatMap((view) => checkMachine(context, view)),
-    ...infrastructures.flatMap((infrastructure) => infrastructure.preflight(context)),
+    ...checkInfrastructure(context, repaired),
     ...checkQuorum(context),
     ...checkRemainingCapacity(context),
     ...checkGpuDrivers(context),
@@ -42,6 +51,19 @@ export function preflight(context: PlanContext): readonly ProblemFields[] {
     ...checkImmutableSettings(context),
     ...checkUpgradePath(context),
     ...checkCiliumUpgrade(context),
+  ]
+}
+
+/** A repair does not wait for a provider to allow changes that the repair leaves out. */
+function checkInfrastructure(
+  context: PlanContext,
+  repaired: readonly MachineView[] | undefined,
+): readonly ProblemFields[] {
+  const check = (scope: PlanContext): readonly ProblemFields[] => infrastructures.flatMap((one) => one.preflight(scope))
+  if (repaired === undefined) return check(context)
+  return [
+    ...check(context).filter(({ retry }) => retry === 'never'),
+    ...check({ ...context, machines: repaired, leaving: [] }).filter(({ retry }) => retry !== 'never'),
   ]
 }
 

@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { issue, readCa } from '../../../../../sim/kube/pki.ts'
+import { gatherFacts } from '../../../../../runner/facts/gather.ts'
+import { kindsCoveredBy } from '../../../../e2e/step-coverage.ts'
 import { acceleratedClock } from '../../../../support/fast-clock.ts'
 import {
   simulatedSite,
@@ -114,6 +116,24 @@ describe('a server and an agent', () => {
     ])
     expect(failures(await site.run(plan!, withoutRepository, changed.hands))).toEqual([])
     expect(site.world.hosts.mutations('cp-1').at(-1)).toBe('systemctl restart k3s.service')
+  })
+
+  test('a stopped server is started, unless a restore stopped it', async () => {
+    const { hosts } = site.world
+    const unchanged = site.changed((text) => text)
+    const before = await gatherFacts(site.lan.spec, site.lan)
+    expect(before.machines['cp-1']?.host).not.toHaveProperty('k3sStopped')
+    await hosts.runAsRoot('cp-1', 'systemctl stop k3s.service')
+    const { plan } = await unchanged.plan(before)
+    expect(plan?.steps.map(({ id }) => id)).toEqual(['start-k3s/cp-1', 'await-cluster/home'])
+    expect(kindsCoveredBy('test/unit/runner/distributions/k3s/bring-up.test.ts')).toEqual(['start-k3s'])
+    const start = async () => (await site.run(plan!, only('start-k3s'))).done
+    await hosts.runAsRoot('cp-1', 'echo earlier > /var/lib/slipway/restoring')
+    expect(await start()).toEqual(['start-k3s/cp-1 already'])
+    await hosts.runAsRoot('cp-1', 'rm /var/lib/slipway/restoring')
+    expect(await start()).toEqual(['start-k3s/cp-1 applied'])
+    expect(await start()).toEqual(['start-k3s/cp-1 already'])
+    expect(await (await site.lan.kube()).version()).toBe('v1.36.4+k3s1')
   })
 
   test('the distribution and datastore are immutable', async () => {
