@@ -7,6 +7,7 @@ import { planWithFacts } from './versions.ts'
 /**
  * The steps that are still needed after a plan has succeeded, such as those that could not be planned while an API was
  * unreachable. Updates that were published meanwhile do not count, nor does an optional machine that came online.
+ * A repair cannot uncordon the node that an interrupted run has drained, so that step counts after a repair.
  * @param facts - Gathered after the run.
  */
 export function remainingSteps(spec: ClusterSpec, applied: Plan, facts: Facts): readonly StepId[] {
@@ -16,8 +17,7 @@ export function remainingSteps(spec: ClusterSpec, applied: Plan, facts: Facts): 
   const optional = new Set(spec.machines.filter((machine) => machine.optional).map(({ name }) => name))
   return (planWithFacts(spec, facts).plan?.steps ?? [])
     .filter(({ id, machine = '' }) => !done.has(id) && !optional.has(machine))
-    .filter(
-      ({ step }) => step.kind !== 'update-packages' && !hasRole(step.kind, 'observe', 'boot', 'drain', 'uncordon'),
-    )
+    .filter(({ step }) => step.kind !== 'update-packages' && !hasRole(step.kind, 'observe', 'boot', 'drain'))
+    .filter(({ step }) => applied.repairsOnly === true || !hasRole(step.kind, 'uncordon'))
     .map(({ id }) => id)
 }

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { remainingSteps } from '../../../src/blueprint/remaining-steps.ts'
 import { noFacts, type Facts, type HostFacts, type MachineFacts } from '../../../src/core/model/facts.ts'
 import { DEFAULT_POLICY, whyMergeWaits } from '../../../src/core/policy/policy.ts'
 import { addedRisk } from '../../../src/core/policy/risk.ts'
@@ -103,6 +104,14 @@ describe('a cluster that was running before its API became unreachable', () => {
     expect(kinds).toEqual(new Set(['resize-vm', 'start-vm', 'await-host', 'await-cluster']))
     expect(plan.machines.map(({ change }) => change)).toEqual(spec.machines.map(() => 'changes'))
     expect(headline(plan)).toContain('unreachable (last seen at 2026-10-01 12:00 UTC)')
+  })
+
+  test('is not done after its repair while an interrupted run has left a node cordoned', () => {
+    const cordoned = { ...kubernetes.nodes['cp-1']!, unschedulable: true, drained: true } as const
+    const running = applied(planOf(spec), noFacts('home'))
+    const back = { ...running, kubernetes: { ...kubernetes, nodes: { ...kubernetes.nodes, 'cp-1': cordoned } } }
+    expect(remainingSteps(spec, planOf(spec, stopped), back)).toEqual(['uncordon-node/cp-1'])
+    expect(remainingSteps(spec, planOf(spec, stopped), running)).toEqual([])
   })
 
   test('still rejects a changed address', () => {
