@@ -7,8 +7,8 @@ const INSPECT_TIMEOUT_MS = 60_000
 /** The script waits up to ten minutes for the K3s lock. */
 const TIMEOUT_MS = 12 * 60_000
 
-const INSPECT = shellScript('distributions/k3s/scripts/inspect-service.sh')
-const START = shellScript('distributions/k3s/scripts/start-service.sh')
+const INSPECT = shellScript('distributions/k3s/scripts/service/inspect.sh')
+const START = shellScript('distributions/k3s/scripts/service/start.sh')
 
 export const startStoppedServer: Action<'start-k3s', Lan> = {
   timeoutMs: TIMEOUT_MS,

@@ -34,7 +34,7 @@ if [ -d /var/lib/rancher/k3s/server/db ] && [ -r /etc/rancher/k3s/config.yaml ];
   while read -r name value; do if [ "$name" = secrets-encryption: ]; then echo "encrypted=$value"; fi; done < /etc/rancher/k3s/config.yaml
 fi
 if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e /etc/rancher/k3s/agent-token ]; then echo shared-token=yes; fi
-source ../../distributions/k3s/scripts/is-stopped.sh
+source ../../distributions/k3s/scripts/service/is-stopped.sh
 if is_k3s_server_stopped; then echo k3s-stopped=yes; fi
 if [ -e /etc/kubernetes/manifests/kube-vip.yaml ]; then echo "vip=$(sed '/{ name: vip_interface,/d' /etc/kubernetes/manifests/kube-vip.yaml | sha256sum)"; fi
 swap=
