@@ -6,6 +6,7 @@ import { harness, homeSpec } from './harness.ts'
 import { jobOf, merged, openAndPlan, pullRequestOf } from './scenario.ts'
 
 const RESIZED = homeSpec().replace(/cores: \d+/, 'cores: 7')
+const LABELLED = RESIZED.replace(/cores: \d+/, '$&, labels: { rack: a }')
 
 async function built() {
   const h = await harness()
@@ -60,4 +61,26 @@ test.each([
   await runner.events(order.id, fence, numbered([{ kind: 'finished', outcome: 'succeeded', notes: ['repaired'] }]))
   await upload(isResized ? withCores(facts, 'cp-1', 7) : facts)
   expect(await jobOf(h)).toMatchObject(expected)
+})
+
+test.each([
+  ['review', false, 'plan.moved'],
+  ['approval', true, 'plan.not-reviewed'],
+])('the %s of repairs does not cover a harmless change that they left out', async (_, isApproved, code) => {
+  const { h, runner, facts, down, upload } = await built()
+  const cp = down.machines['cp-1']!
+  const stopped = { vm: { ...cp.vm!, running: false }, host: { reachable: false, kubeadm: 'none' } } as const
+  const repairable = { ...down, machines: { ...down.machines, 'cp-1': stopped } }
+  await upload(isApproved ? down : repairable)
+  const number = await merged(h, { spec: LABELLED, branch: 'label' })
+  if (isApproved) {
+    await upload(repairable)
+    h.forge.people.set('ada', 'write')
+    await h.wait(60_000)
+    await h.hint({ kind: 'comment-added', number, commentId: h.forge.say(number, 'ada', '/slipway apply') })
+  }
+  const { order, fence } = await runner.take()
+  await runner.events(order.id, fence, numbered([{ kind: 'finished', outcome: 'succeeded', notes: [] }]))
+  await upload(withCores(facts, 'cp-1', 7))
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code } })
 })

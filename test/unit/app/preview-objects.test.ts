@@ -15,7 +15,7 @@ import { RunnerConfigDocument } from '../../../runner/config.ts'
 import { deployment, type Files } from '../../support/manifests.ts'
 import { finishRun } from './built-cluster.ts'
 import { enrolled } from './fake-runner.ts'
-import { harness } from './harness.ts'
+import { harness, homeSpec } from './harness.ts'
 import { merged, pullRequestOf } from './scenario.ts'
 
 const APPS = 'clusters/home/apps'
@@ -70,9 +70,9 @@ async function running(switches: object = { charts: true, dryRun: true }) {
   h.forge.push('main', { ...release('1.9.0'), [`${APPS}/web.yaml`]: deployment(), 'slipway.policy.yaml': POLICY })
   await merged(h)
   await finishRun(h, runner)
-  const poll = async (previews = switches) => {
-    const policy = RunnerPolicy.parse(RunnerConfigDocument.parse({ clusters: ['home'], previews }))
-    const { body } = await runner.poll({ config: { policy, enrolledAs: {} }, clusters: ['home'] })
+  const poll = async (previews = switches, clusters = ['home']) => {
+    const policy = RunnerPolicy.parse(RunnerConfigDocument.parse({ clusters, previews }))
+    const { body } = await runner.poll({ config: { policy, enrolledAs: {} }, clusters })
     await h.drain()
     return body.preview
   }
@@ -198,6 +198,28 @@ test.each([
   await planMergeQueueCommit(h.app, h.forge.repo, { branch: 'main', commit })
   await h.drain()
   expect(h.forge.checks.get(commit)?.state).toBe(state)
+})
+
+test('a release with storage that the runner has left out needs approval', async () => {
+  const { propose, answer } = await running()
+  const pull = await propose()
+  await answer(result({}, { releases: [], omittedReleases: 1 }))
+  expect(pull.check()?.state).toBe('failure')
+  expect(pull.comment()).toContain('beyond the limits')
+})
+
+test('a release with storage needs approval if its cluster is beyond the limit on previews', async () => {
+  const { h, poll, propose } = await running()
+  const names = Array.from({ length: PREVIEW_LIMITS.clusters + 1 }, (_, at) => `lab-${at}`)
+  const inEach = (file: string, text: (name: string) => string): Files =>
+    Object.fromEntries(names.map((name) => [`clusters/${name}/${file}`, text(name)]))
+  const releases = (version: string): Files => inEach('apps/immich.yaml', () => release(version)[RELEASE]!)
+  const specs = inEach('cluster.yaml', (name) => homeSpec([], name))
+  h.forge.push('main', { ...specs, ...releases('1.9.0') })
+  await poll({ charts: true }, names)
+  const pull = await propose(releases('2.0.1'))
+  expect(pull.check()?.state).toBe('failure')
+  expect(pull.comment().match(/beyond the limits/g)).toHaveLength(1)
 })
 
 test('a render does not disprove a guess that the default branch causes later', async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import type { Fields } from '../../../src/core/base/records.ts'
-import { withRendered } from '../../../src/core/gitops/rendered-review.ts'
+import { asOutdated, withRendered } from '../../../src/core/gitops/rendered-review.ts'
 import type { ChartRelease } from '../../../src/core/model/previews/chart-release.ts'
 import { PREVIEW_LIMITS, type PreviewedRelease } from '../../../src/core/model/previews/preview.ts'
 import type { EngineName } from '../../../src/core/spec/cluster-spec.ts'
@@ -12,6 +12,7 @@ import {
   claim,
   deployment,
   type Files,
+  importedSpec,
   kustomization,
   object,
   REPOSITORY_URL,
@@ -178,6 +179,62 @@ test('releases with storage come first, and need approval if a limit leaves them
     { name: 'default/wiki' },
   ])
   expect(lossesOf(await bump('3.0.0'), [], true)[0]?.fingerprint).not.toBe(lossesOf(scoped, [], true)[0]?.fingerprint)
+})
+
+const upgrade = (spec: string, more: Files = {}) => {
+  const files = (version: string): Files => ({
+    [`${APPS}/web.yaml`]: object(
+      'helm.toolkit.fluxcd.io/v2 HelmRelease',
+      'web',
+      `{ chart: { spec: { chart: app-template, version: ${version} } }, ${spec} }`,
+    ),
+  })
+  return scopeOf({ ...files('1.0.0'), ...more }, files('2.0.0'))
+}
+
+test('values that cannot be read may hold storage', async () => {
+  expect((await upgrade('values: {}')).releases).toMatchObject([{ storage: 'none' }])
+  expect((await upgrade('valuesFrom: [{ kind: Secret, name: a }]')).releases).toMatchObject([{ storage: 'possible' }])
+})
+
+test('a release that a kustomize transformer may change is not rendered exactly', async () => {
+  const transformed = {
+    [`${APPS}/kustomization.yaml`]: kustomization(['web.yaml'], 'transformers: [t.yaml]'),
+    [`${APPS}/t.yaml`]: object('builtin PatchTransformer', 't'),
+  }
+  expect((await upgrade('values: {}', transformed)).releases).toMatchObject([{ after: { skipped: ['transformers'] } }])
+})
+
+test('a chart whose Application is not in Git is not rendered exactly', async () => {
+  const files = {
+    [SPEC]: importedSpec('argocd', 'paths: [photos, music]'),
+    ...localChart('photos'),
+    ...localChart('music'),
+  }
+  const scope = await scopeOf(files, localChart('photos', { image: 'v2' }))
+  expect(scope.releases).toMatchObject([{ after: { skipped: ['application'] } }])
+})
+
+const rejectedAt = (location: string): PreviewedRelease =>
+  notRendered(releases[0]!, { reason: 'template', side: 'head', location, isCertain: true }).release
+const problemsOf = (previewed: readonly PreviewedRelease[]) =>
+  withRendered(NO_REVIEW, releases, previewed).review.problems
+
+test('a render that failed for earlier inputs does not fail the check', () => {
+  const failed = [rejectedAt('templates/a.yaml:1')]
+  expect(problemsOf(failed)).toMatchObject([{ code: 'manifests.unrenderable' }])
+  const outdated = asOutdated({
+    kind: 'objects',
+    releases: failed,
+    omittedReleases: 0,
+    changes: { objects: [], omitted: 0 },
+  })
+  expect(problemsOf(outdated.releases)).toBeUndefined()
+})
+
+test("a failed render's location is shown only if it is a path", () => {
+  expect(problemsOf([rejectedAt('templates/a.yaml:1')])?.[0]?.what).toContain('templates/a.yaml:1')
+  expect(problemsOf([rejectedAt('a` **bold**')])?.[0]?.what).not.toContain('bold')
 })
 
 test('a chart in the cluster file is in the scope', async () => {

@@ -44,6 +44,7 @@ test.each<[string, string, unknown]>([
   ['${X}', '', null],
   ['${X}Gi', '3', '3Gi'],
   ['a: ${X}', '3', 'a: 3'],
+  ['[${X}]', '3', '[3]'],
   ['${UNSET:=false}', '', false],
 ])('Flux turns %s with X=%s into %j', async (written, value, expected) => {
   const files = {

@@ -4,8 +4,8 @@ import type { Session } from '../../../runner/workflows/maintenance/session.ts'
 import { placementDoubt, type Surveyed } from '../../../runner/workflows/maintenance/survey.ts'
 import { assertQuorumRemains, drainNodes } from '../../../runner/workflows/maintenance/vacate.ts'
 
-const vm = (name: string, node: string): Surveyed =>
-  ({ name, role: 'control-plane', node, state: { kind: 'vm', power: { node, isRunning: true } } }) as Surveyed
+const vm = (name: string, node: string, isRunning = true): Surveyed =>
+  ({ name, role: 'control-plane', node, state: { kind: 'vm', power: { node, isRunning } } }) as Surveyed
 const unread = (name: string, node?: string): Surveyed =>
   ({ name, role: 'control-plane', node, state: { kind: 'unknown' } }) as Surveyed
 
@@ -22,6 +22,11 @@ test("quorum goes by etcd's members", async () => {
   await expect(empty('pve3', all, four)).rejects.toMatchObject({ what: expect.stringContaining('2 of 4') })
   await expect(empty('pve1', all, four)).resolves.toBeUndefined()
   await expect(empty('pve3', all, four.slice(0, 3))).resolves.toBeUndefined()
+})
+
+test('a member that is off does not count towards the majority', async () => {
+  const all = [vm('cp-1', 'pve1'), vm('cp-2', 'pve2'), vm('cp-3', 'pve3', false)]
+  await expect(empty('pve1', all, ['cp-1', 'cp-2', 'cp-3'])).rejects.toMatchObject({ code: 'maintenance.quorum' })
 })
 
 test('a member that was not found could be on any Proxmox node', async () => {

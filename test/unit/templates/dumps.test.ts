@@ -156,6 +156,18 @@ test.each([
   expect(dumpStates(facts)[0]).toMatchObject({ component: 'postgresql', overdue })
 })
 
+test.each([
+  ['dump', dumpStates],
+  ['drill', drillStates],
+])('a %s becomes overdue although no newer facts arrive', (_, statesOf) => {
+  const takenAt = '2026-11-20T12:00:00.000Z'
+  const scheduled = [{ component: 'postgresql', schedule: '0 3 * * *', since: takenAt, timeoutSeconds: 60 }]
+  const kubernetes = { version: '1.36.3', nodes: {}, components: {}, dumps: scheduled, drills: scheduled }
+  const facts = { ...noFacts('home'), takenAt, kubernetes }
+  expect(statesOf(facts)).toMatchObject([{ overdue: false }])
+  expect(statesOf(facts, '2026-11-22T12:00:00.000Z')).toMatchObject([{ overdue: true }])
+})
+
 test('a dump or drill whose CronJob does not exist becomes overdue', async () => {
   const gather = async (takenAt: string, before?: Facts): Promise<Facts> => {
     const lan = { spec: parsed(DUMPS).spec!, clock: { ...systemClock, now: () => Date.parse(takenAt) } }

@@ -78,3 +78,14 @@ test('resumes an interrupted run while the API that it saw is still unreachable'
     expect(revalidatePlan(job, down, config('drain'))).toMatchObject({ plan: job.plan })
   }
 })
+
+test('evaluates the policy on more than the repairs for a full plan while the API is unreachable', () => {
+  const job = { plan: planOf(spec), spec, blueprint: blueprint(spec), facts: noFacts('home') }
+  const { kubernetes, gitops: _, ...rest } = living
+  const lastSeen = { at: living.takenAt, kubernetes: kubernetes! }
+  const withoutVm = { ...rest, machines: { ...living.machines, 'w-1': {} }, apiSilent: true as const, lastSeen }
+  const allowing = config('drain')
+  const denying = { ...allowing, allow: { ...allowing.allow, vmids: ['900-949'] } }
+  expect(revalidatePlan(job, withoutVm, allowing)).toHaveProperty('plan')
+  expect(revalidatePlan(job, withoutVm, denying)).toMatchObject({ refusal: { code: 'runner.denied' } })
+})

@@ -231,10 +231,12 @@ test('remembers what the API last reported, until no control plane is left', asy
   const run = async () => ({ exit: 1, stdout: '', stderr: '' })
   const lan = { ...site.lan, kube, remote: { ...site.lan.remote, run } }
   const kubernetes = { version: '1.36.3', nodes: {}, components: {} }
-  const before = { ...noFacts('home'), kubernetes }
+  // The app redacts the engine's status only in current facts.
+  const gitops = { engine: 'flux', status: { state: 'failed', message: 'free text' } } as const
+  const before = { ...noFacts('home'), kubernetes, gitops }
   const offline = { ...site.spec, machines: [host('cp-9', { role: 'control-plane' }), ...site.spec.machines] }
   const later = await gatherFacts(offline, lan, await gatherFacts(offline, lan, before))
-  expect(FactsJson.parse(later).lastSeen).toEqual({ at: before.takenAt, kubernetes })
+  expect(FactsJson.parse(later).lastSeen).toEqual({ at: before.takenAt, kubernetes, gitops: { engine: 'flux' } })
   expect(await gatherFacts(site.spec, lan, before)).not.toHaveProperty('lastSeen')
 })
 
@@ -291,6 +293,20 @@ test.each([
   const clock = { now: () => calls * takesMs, sleep: async () => undefined }
   const lan = { spec, remote: { run }, clock, distribution: kubeadm } as unknown as Lan
   expect({ reachable: (await hostFacts(spec, host('laptop'), lan))?.reachable, calls }).toEqual(expected)
+})
+
+test.each([
+  ['updates=curl\n', undefined],
+  ['updates=curl\nincomplete=yes\n', true],
+])('after %j, further updates are unknown: %s', async (listed, unknown) => {
+  const laptop = host('laptop')
+  const base = homeSpec({ machines: [laptop] })
+  const spec = { ...base, machines: [laptop], upgrades: { ...base.upgrades, osPackages: 'all' as const } }
+  const stdout = `kubeadm=yes\nmark=${ownerMark(spec, 'laptop')}\n${listed}`
+  const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
+  await using site = await vmSite()
+  const facts = await hostFacts(spec, laptop, { ...site.lan, spec, remote: { ...site.lan.remote, ...remote } })
+  expect(facts?.updates).toEqual({ which: 'all', packages: ['curl'], unknown })
 })
 
 test('ignores an invalid date reported by a host', async () => {

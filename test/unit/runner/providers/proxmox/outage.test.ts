@@ -1,18 +1,25 @@
 import { expect, test } from 'vitest'
 import { createDialer } from '../../../../../runner/clients/dial.ts'
+import type { ProxmoxConnection } from '../../../../../runner/config.ts'
 import { withFormerHosts } from '../../../../../runner/facts/former-hosts.ts'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
+import type { ProxmoxApi } from '../../../../../runner/providers/proxmox/api.ts'
 import { proxmoxClient } from '../../../../../runner/providers/proxmox/client.ts'
 import { nodeFindings } from '../../../../../runner/providers/proxmox/doctor/nodes.ts'
 import { proxmoxApi } from '../../../../../runner/providers/proxmox/connect.ts'
+import { openEndpoints } from '../../../../../runner/providers/proxmox/endpoints.ts'
 import { proxmoxInventory } from '../../../../../runner/providers/proxmox/facts.ts'
+import { readNodes } from '../../../../../runner/providers/proxmox/nodes.ts'
+import { readQuorum } from '../../../../../runner/providers/proxmox/quorum.ts'
 import { unreachableVms } from '../../../../../runner/providers/proxmox/unreachable-vms.ts'
 import { diagnoseCluster } from '../../../../../runner/workflows/diagnose/diagnose-cluster.ts'
 import { GUIDE_TOKEN } from '../../../../../sim/proxmox/guide-token.ts'
 import { planWithFacts } from '../../../../../src/blueprint/versions.ts'
-import { noFacts } from '../../../../../src/core/model/facts.ts'
+import { Problem } from '../../../../../src/core/base/problem.ts'
+import { type Facts, noFacts, type VmFacts } from '../../../../../src/core/model/facts.ts'
 import { ownerMark } from '../../../../../src/core/model/owner-mark.ts'
 import { FactsJson } from '../../../../../src/core/protocol/wire.ts'
+import type { VirtualMachine } from '../../../../../src/core/spec/cluster-spec.ts'
 import { applied, homeSpec, planOf } from '../../../core/plan-spec.ts'
 import { clusterText, parsed, vmSite } from '../../vm-site.ts'
 
@@ -62,6 +69,48 @@ test('a VM is forgotten once its node has left the Proxmox cluster, or its confi
   expect(after(new Map([[412, 'pve3']]), ['pve1', 'pve3'])).toEqual([W2])
   expect(after(new Map([[412, 'pve3']]), ['pve1'])).toEqual([])
   expect(after(new Map(), ['pve1', 'pve3'])).toEqual([])
+})
+
+const { address: _, ...WITHOUT_ADDRESS } = W2
+const recordedAs = (owner: VmFacts['owner']): Partial<Facts> => ({
+  machines: { 'w-2': { vm: { ...W2, owner } as unknown as VmFacts } },
+})
+
+test.each<[string, Partial<Facts>, boolean, readonly object[]]>([
+  ['is recognized by its earlier facts', recordedAs('this-cluster'), false, [W2]],
+  ['is recognized by its host key', {}, true, [W2]],
+  ['gets its address from the spec', { unreachableVms: [WITHOUT_ADDRESS] }, false, [W2]],
+  ['is not claimed without facts or a host key', {}, false, []],
+  ['is not claimed if it had another owner', recordedAs('other-cluster'), false, []],
+  ['is not confused with one of another connection', { unreachableVms: [{ ...W2, connection: 'attic' }] }, false, []],
+])('a VM on an offline node %s', (_title, facts, hasHostKey, expected) => {
+  const desired = [W2 as unknown as VirtualMachine]
+  const unread = { vms: new Map([[412, 'pve3']]), nodes: ['pve3'] }
+  expect(unreachableVms('lab', { ...noFacts('home'), ...facts }, desired, () => hasHostKey, unread)).toEqual(expected)
+})
+
+test('a destroyed cluster keeps its kubeconfig while a removed VM is unreachable', async () => {
+  await using site = await vmSite({ world: { proxmox: { nodes } } })
+  const { control } = site.world.proxmox
+  control.addVm({ vmid: 412, node: 'pve3', config: { description: ownerMark(site.spec, 'w-2') } })
+  control.setNode('pve3', { offline: true })
+  site.lan.keys.recordKubeconfig('of a cluster that is there')
+  const kube = () => Promise.reject(new Problem({ code: 'kube.unreachable', what: 'no response', retry: 'now' }))
+  const keepsKubeconfig = async (before: Facts) => {
+    await gatherFacts({ ...site.spec, lifecycle: 'destroy' }, { ...site.lan, kube }, before)
+    return site.lan.keys.kubeconfig() !== undefined
+  }
+  expect(await keepsKubeconfig({ ...noFacts('home'), unreachableVms: [W2] })).toBe(true)
+  expect(await keepsKubeconfig(noFacts('home'))).toBe(false)
+})
+
+test('quorum is tied if half of the nodes are offline and the votes cannot be read', async () => {
+  const listed = [
+    { node: 'pve1', status: 'online' },
+    { node: 'pve2', status: 'offline' },
+  ]
+  const api = { get: async (path: string) => (path === '/nodes' ? listed : []) } as unknown as ProxmoxApi
+  expect(await readQuorum(api, await readNodes(api))).toBe('tied')
 })
 
 test('a removed VM that is down with its node leaves the cluster without a reset', () => {
@@ -158,4 +207,16 @@ test('a connection moves on to its fallbacks, verifies them, and repeats no writ
   expect(seen).toEqual([])
   await using reader = clientWith({ url })
   expect(await reader.version()).toMatch(/^9\./)
+})
+
+test('a request that fails late does not lead back to a node that has failed', async () => {
+  const fallbacks = [{ url: 'https://10.4.0.3:8006' }, { url: 'https://10.4.0.4:8006' }]
+  const connection = { url: 'https://10.4.0.2:8006', tls: { check: 'system' }, fallbacks } as ProxmoxConnection
+  const endpoints = openEndpoints('lab', connection, () => expect.unreachable())
+  const first = endpoints.current()
+  endpoints.leave(first)
+  endpoints.leave(endpoints.current())
+  endpoints.leave(first)
+  expect(endpoints.current().setting).toBe('connections.lab.fallbacks[1]')
+  await endpoints.close()
 })
