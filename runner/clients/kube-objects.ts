@@ -6,7 +6,7 @@ import { ServerConfiguration } from '@kubernetes/client-node/dist/gen/servers.js
 import { KubernetesObjectApi } from '@kubernetes/client-node/dist/object.js'
 import { parseBody } from '../../src/core/base/json.ts'
 import { Problem } from '../../src/core/base/problem.ts'
-import { hasStatus, type KubeTransport } from './kube-transport.ts'
+import { hasStatus, type KubeTransport } from './kube/transport.ts'
 
 type Action = 'create' | 'delete' | 'patch' | 'read' | 'list' | 'replace'
 

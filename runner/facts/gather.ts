@@ -16,7 +16,7 @@ import { machineFacts, providerFacts, readInventories } from './provider-facts.t
 import { withPins } from '../host/host-names.ts'
 import { bucketAddress } from '../../src/core/model/runner-policy.ts'
 import { hasJoined } from '../../src/core/model/membership.ts'
-import { apiOutage } from '../../src/core/model/observations.ts'
+import { apiOutage } from '../../src/core/model/facts/observations.ts'
 import { mayBeInCluster } from '../../src/core/planning/context.ts'
 import { providerOf } from '../../src/core/providers/index.ts'
 

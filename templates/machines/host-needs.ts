@@ -1,6 +1,6 @@
 import { EVICTION_MIB, memoryMebibytes, milliCpu } from '../../src/core/base/quantity.ts'
 import { distributionOf } from '../../src/core/distributions/index.ts'
-import type { HostNeeds } from '../../src/core/model/host-requirements.ts'
+import type { HostNeeds } from '../../src/core/model/facts/host-requirements.ts'
 import type { HostRecipe } from '../../src/core/model/steps/host.ts'
 import type { BuiltSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { vitalRules } from './common/firewall.ts'

@@ -14,7 +14,7 @@ import { secondCluster } from './second-cluster.ts'
 import { stillNeeded } from './still-needed.ts'
 import { checkHostNames, withHostAddresses } from '../../../src/core/planner/hosts/names.ts'
 import { detachedProblem } from '../../../src/core/model/detached.ts'
-import { apiOutage, observeCluster } from '../../../src/core/model/observations.ts'
+import { apiOutage, observeCluster } from '../../../src/core/model/facts/observations.ts'
 
 /**
  * Returns the part of an accepted plan to run on the machines in their current state, or the reason to run nothing. The

@@ -2,7 +2,7 @@ import * as z from 'zod'
 import { parseBody } from '../../../src/core/base/json.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
-import type { KubeCredentials } from '../kube-transport.ts'
+import type { KubeCredentials } from '../kube/transport.ts'
 import { runCommand } from '../run-command.ts'
 
 /** A plugin that takes longer is waiting for a login in a browser. */

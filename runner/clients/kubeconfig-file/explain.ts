@@ -1,5 +1,5 @@
 import { Problem } from '../../../src/core/base/problem.ts'
-import { hasStatus } from '../kube-transport.ts'
+import { hasStatus } from '../kube/transport.ts'
 
 /** @see kubernetes/apiserver, pkg/endpoints/handlers/responsewriters/errors.go (forbiddenMessage) */
 const FORBIDDEN =

@@ -6,7 +6,7 @@ import * as z from 'zod'
 import { Problem } from '../../../src/core/base/problem.ts'
 import { yamlDocuments } from '../../../src/core/base/yaml-documents.ts'
 import type { KubeconfigConnection } from '../../config.ts'
-import type { KubeCredentials } from '../kube-transport.ts'
+import type { KubeCredentials } from '../kube/transport.ts'
 import { ExecPlugin } from './exec-plugin.ts'
 
 /** A kubeconfig with a hundred clusters has about 600 KiB. */

@@ -1,6 +1,6 @@
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
-import type { RequirementFacts } from '../../../src/core/model/host-requirements.ts'
+import type { RequirementFacts } from '../../../src/core/model/facts/host-requirements.ts'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import type { SshTarget } from '../../../src/core/model/steps/host.ts'
 import { requirementsDigest } from '../../../src/core/planner/hosts/new-hosts.ts'

@@ -1,4 +1,4 @@
-import type { HostFirewall, HostInspection } from '../../../src/core/model/host-requirements.ts'
+import type { HostFirewall, HostInspection } from '../../../src/core/model/facts/host-requirements.ts'
 
 const FIREWALLS: readonly HostFirewall['name'][] = ['ufw', 'firewalld', 'iptables']
 /** Bounds on what a host can put into a message. */

@@ -18,7 +18,7 @@ import { type ClusterKey, DETECT_DRIFT } from '../tasks/cluster-tasks.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
 import { isApplied } from '../status/current-drift.ts'
 import { scheduleWatch, WATCH_CLUSTER } from '../tasks/watch-tasks.ts'
-import { wasCreated } from '../../core/model/observations.ts'
+import { wasCreated } from '../../core/model/facts/observations.ts'
 
 /** Compares a cluster's newest facts with its applied spec, and stores the result with a summary of the spec. */
 export const detectDriftTask: TaskDefinition<ClusterKey> = {

@@ -11,7 +11,7 @@ import {
 import { PLANNER } from '../../core/model/plan.ts'
 import type { ProblemFields } from '../../core/base/problem.ts'
 import type { ClusterDocument, DesiredState, FactsDocument, JobDocument } from '../state/documents.ts'
-import { observeCluster } from '../../core/model/observations.ts'
+import { observeCluster } from '../../core/model/facts/observations.ts'
 
 /** The inputs of {@link decideNextJob}. */
 export interface ClusterState {

@@ -7,7 +7,7 @@ import type { App } from '../app.ts'
 import { permanentProblem } from '../permanent-problem.ts'
 import { type ClusterDocument, keys } from '../state/documents.ts'
 import { readClusterFile } from './derive-cluster.ts'
-import { wasCreated } from '../../core/model/observations.ts'
+import { wasCreated } from '../../core/model/facts/observations.ts'
 
 /**
  * The changes to mirrors, keys and packages that no run has been allowed to apply yet. They are compared with the last

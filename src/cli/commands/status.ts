@@ -46,7 +46,7 @@ import { describeDetached } from '../../core/model/detached.ts'
 import type { UpdatesStatus } from '../../core/protocol/wire.ts'
 import { updatesNotices } from '../../core/unattended/status.ts'
 import { rootAccessNotes } from '../../core/policy/root-access.ts'
-import { apiOutage } from '../../core/model/observations.ts'
+import { apiOutage } from '../../core/model/facts/observations.ts'
 import { outageProblem } from '../../core/planner/outage.ts'
 
 const WITHOUT_RUNNER =

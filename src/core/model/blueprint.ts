@@ -1,6 +1,6 @@
 import type { Bundle } from './bundle.ts'
 import type { Component, KubeObject } from './component.ts'
-import type { HostNeeds } from './host-requirements.ts'
+import type { HostNeeds } from './facts/host-requirements.ts'
 import type { HostRecipe } from './steps/host.ts'
 import type { K3sConfig } from './steps/k3s.ts'
 import type { KubeadmDocument } from './steps/kubeadm.ts'

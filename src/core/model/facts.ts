@@ -2,15 +2,15 @@ import type { Instant } from '../base/instant.ts'
 import type { Addon } from '../catalog/catalog.ts'
 import type { EngineName, Role, OsUpdatePolicy } from '../spec/cluster-spec.ts'
 import type { ClusterHealth } from './health.ts'
-import type { RequirementFacts } from './host-requirements.ts'
-import type { ProxmoxOffer } from './proxmox-offer.ts'
+import type { RequirementFacts } from './facts/host-requirements.ts'
+import type { ProxmoxOffer } from './facts/proxmox-offer.ts'
 import { type Membership, isInThisCluster } from './membership.ts'
 import type { Retention } from './retention.ts'
 
 /**
  * The observed state of one cluster, as last reported by a runner. It holds only allow-listed fields: no counters,
  * usage (except in `capacity` and `health`) or secrets. An absent field was either not inspected or not found; see
- * `observations.ts`. `machines` has every machine of the spec that was inspected.
+ * `facts/observations.ts`. `machines` has every machine of the spec that was inspected.
  */
 export interface Facts {
   readonly cluster: string

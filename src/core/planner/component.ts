@@ -10,7 +10,7 @@ import type { PlanDraft } from '../planning/draft.ts'
 import { initIds } from './nodes.ts'
 import type { ClusterContext } from '../planning/context.ts'
 import { describeValues } from '../gitops/values.ts'
-import { wasCreated } from '../model/observations.ts'
+import { wasCreated } from '../model/facts/observations.ts'
 
 /** Applies and removes the components that the runner owns: the CNI, and CRDs that other components need. */
 export function planComponents(context: ClusterContext, draft: PlanDraft): void {

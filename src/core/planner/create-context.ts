@@ -8,7 +8,7 @@ import { infrastructures, providerOf } from '../providers/index.ts'
 import type { BuiltSpec, Machine } from '../spec/cluster-spec.ts'
 import type { LeavingMachine, MachineView, PlanContext } from '../planning/context.ts'
 import { isInAnotherCluster, isInNoCluster } from '../model/membership.ts'
-import { wasCreated } from '../model/observations.ts'
+import { wasCreated } from '../model/facts/observations.ts'
 
 export function createPlanContext(spec: BuiltSpec, blueprint: Blueprint, facts: Facts): PlanContext {
   const machines = spec.machines.map((machine) => createView(spec, facts, machine))

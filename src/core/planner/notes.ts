@@ -15,7 +15,7 @@ import { hostNameNotes } from './hosts/names.ts'
 import { platformNotes } from './hosts/platform.ts'
 import { CONTROL_PLANE_TAINT } from '../derived/scheduling.ts'
 import { retentionNotes } from './volumes.ts'
-import { apiOutage, describeLastSeen } from '../model/observations.ts'
+import { apiOutage, describeLastSeen } from '../model/facts/observations.ts'
 
 /** Warnings that accompany the steps. A note has no final period. */
 export function planNotes(context: PlanContext): readonly string[] {

@@ -2,7 +2,7 @@
 import type { ProblemFields } from '../base/problem.ts'
 import { distributionOf } from '../distributions/index.ts'
 import { API_UNREACHABLE, type Plan } from '../model/plan.ts'
-import { type ApiOutage, apiOutage, describeLastSeen } from '../model/observations.ts'
+import { type ApiOutage, apiOutage, describeLastSeen } from '../model/facts/observations.ts'
 import { isApiUnreachable, isRepairOnly, type MachineView, type PlanContext, wasMember } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { infrastructures } from '../providers/index.ts'

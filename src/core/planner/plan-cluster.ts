@@ -34,7 +34,7 @@ import { planUpgrades } from './upgrade.ts'
 import { planVolumeRetention, retentionLosses } from './volumes.ts'
 import { planImported } from './imported/plan.ts'
 import { checkNotImported } from './imported/preflight.ts'
-import { apiOutage } from '../model/observations.ts'
+import { apiOutage } from '../model/facts/observations.ts'
 import { checkAgainstLastSeen, outageFields, outageProblem, planRepairs } from './outage.ts'
 
 /**

@@ -3,7 +3,7 @@ import type { PlanDraft } from '../planning/draft.ts'
 import { listNames } from '../base/name-list.ts'
 import { isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import { isInThisCluster } from '../model/membership.ts'
-import { apiOutage } from '../model/observations.ts'
+import { apiOutage } from '../model/facts/observations.ts'
 
 const MAX_LISTED_PACKAGES = 3
 

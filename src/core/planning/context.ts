@@ -6,7 +6,7 @@ import type { Step, StepFields } from '../model/step.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 import type { ClusterSpec, BuiltSpec, Kubernetes, Machine } from '../spec/cluster-spec.ts'
 import { isInNoCluster } from '../model/membership.ts'
-import { apiOutage } from '../model/observations.ts'
+import { apiOutage } from '../model/facts/observations.ts'
 
 /** The planner's input: the desired cluster, what the templates derive from it, and the observed state. */
 export interface ClusterContext<Spec extends ClusterSpec = ClusterSpec> {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { type Facts, noFacts, type VmRemovalFacts } from '../../../src/core/model/facts.ts'
-import type { ProxmoxOffer } from '../../../src/core/model/proxmox-offer.ts'
+import type { ProxmoxOffer } from '../../../src/core/model/facts/proxmox-offer.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import { describeLoss, headline } from '../../../src/core/report/plan-summary.ts'
 import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'

@@ -2,7 +2,7 @@ import type { Finding } from '../../../../src/core/health/finding.ts'
 import { describeQuorum } from '../../../../src/core/providers/proxmox/outage.ts'
 import type { ProxmoxApi } from '../api.ts'
 import { offlineNodes, readNodes } from '../nodes.ts'
-import { readQuorum } from '../quorum.ts'
+import { readQuorum } from '../inventory/quorum.ts'
 
 /**
  * Checks that the Proxmox cluster has quorum, and that its nodes exist and are online.

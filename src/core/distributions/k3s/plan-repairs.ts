@@ -1,5 +1,5 @@
 import { getOwn } from '../../base/records.ts'
-import { apiOutage } from '../../model/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 import type { PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
 import { planTailnet } from './plan-tailnet.ts'

@@ -8,7 +8,7 @@ import { isMember, type MachineView, type PlanContext } from '../../planning/con
 import type { PlanDraft } from '../../planning/draft.ts'
 import { controlPlaneVersion } from '../../planning/needs-upgrade.ts'
 import type { BuiltSpec } from '../../spec/cluster-spec.ts'
-import { apiOutage } from '../../model/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 
 /** The kubelet's gates are not among these, because they are part of the host recipe. */
 function desiredFlags({ kubernetes, network }: BuiltSpec): GateFlags {

@@ -1,7 +1,7 @@
 import { oidcFlags } from '../../settings/access.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
-import { apiOutage } from '../../model/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 
 /**
  * Changes one API server at a time and stores the flags last, as for feature gates. The flags are managed from the first

@@ -7,7 +7,7 @@ import type { PlanDraft } from '../../planning/draft.ts'
 import { branchNumber, hasDesiredDriver } from './driver-branch.ts'
 import { driverProblem } from './driver-problems.ts'
 import { isInThisCluster } from '../../model/membership.ts'
-import { apiOutage } from '../../model/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 
 const CUDA_REPOSITORIES = 'https://developer.download.nvidia.com/compute/cuda/repos'
 

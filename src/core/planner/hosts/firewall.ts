@@ -1,6 +1,6 @@
 // Whether a host's own firewall admits the cluster's traffic.
 import { overlap, parseSubnet, rangeOf } from '../../base/ipv4.ts'
-import type { HostFirewall, HostNeeds, UnmetRequirement } from '../../model/host-requirements.ts'
+import type { HostFirewall, HostNeeds, UnmetRequirement } from '../../model/facts/host-requirements.ts'
 import type { FirewallRule } from '../../model/steps/host.ts'
 
 /** Keeps the command short enough for a message. The next inspection names the rest. */

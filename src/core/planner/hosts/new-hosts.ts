@@ -3,12 +3,12 @@ import { digest } from '../../base/canonical.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import type { Blueprint } from '../../model/blueprint.ts'
 import { type Facts, isOfCluster } from '../../model/facts.ts'
-import type { HostNeeds, UnmetRequirement } from '../../model/host-requirements.ts'
+import type { HostNeeds, UnmetRequirement } from '../../model/facts/host-requirements.ts'
 import type { SshTarget } from '../../model/steps/host.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import type { ClusterSpec, Machine } from '../../spec/cluster-spec.ts'
 import { createPlanContext } from '../create-context.ts'
-import { apiOutage } from '../../model/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 
 /** Ties the result of an inspection to one host and to what was asked of it. */
 export function requirementsDigest({ address, port, hostKey }: SshTarget, needs: HostNeeds): string {

@@ -5,7 +5,7 @@ import { listNames } from '../../base/name-list.ts'
 import { SUPPORTED_SYSTEMS, unsupportedFamily } from '../../spec/unsupported-os.ts'
 import { isInThisCluster } from '../../model/membership.ts'
 import type { HostFacts } from '../../model/facts.ts'
-import type { UnmetRequirement } from '../../model/host-requirements.ts'
+import type { UnmetRequirement } from '../../model/facts/host-requirements.ts'
 
 type Platform = NonNullable<HostFacts['os']>
 

@@ -1,5 +1,5 @@
 // What a machine must meet to become a node. The facts, the plan, `doctor` and the run all use this list.
-import type { HostInspection, HostNeeds, UnmetRequirement } from '../../model/host-requirements.ts'
+import type { HostInspection, HostNeeds, UnmetRequirement } from '../../model/facts/host-requirements.ts'
 import { blockingFirewall } from './firewall.ts'
 import { unsupportedPlatform } from './platform.ts'
 

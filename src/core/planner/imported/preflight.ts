@@ -5,7 +5,7 @@ import type { BuiltSpec, EngineName, ImportedSpec } from '../../spec/cluster-spe
 import { desiredRetention } from '../../model/retention.ts'
 import type { ClusterContext } from '../../planning/context.ts'
 import { checkEngineChange } from '../preflight/index.ts'
-import { apiOutage } from '../../model/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 
 type Context = ClusterContext<ImportedSpec>
 

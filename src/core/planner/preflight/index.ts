@@ -23,7 +23,7 @@ import { checkHostNames } from '../hosts/names.ts'
 import { checkNewHosts } from '../hosts/new-hosts.ts'
 import { checkPlatforms } from '../hosts/platform.ts'
 import { isInThisCluster } from '../../model/membership.ts'
-import { apiOutage } from '../../model/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 
 /**
  * Returns every problem that prevents a plan.

@@ -2,7 +2,7 @@ import type { ProblemFields } from '../../base/problem.ts'
 import { getOwn } from '../../base/records.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import { listNames } from '../../base/name-list.ts'
-import { apiOutage } from '../../model/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 
 /** What to do about machines that refuse a runner which has no credentials for their cluster. */
 export function refusedLoginRemedy(cluster: string, publicKey = 'see `slipway doctor`'): string {

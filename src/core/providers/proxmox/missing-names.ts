@@ -2,7 +2,7 @@ import { listNames } from '../../base/name-list.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { getOwn } from '../../base/records.ts'
 import type { Facts } from '../../model/facts.ts'
-import type { NodeOffer, ProxmoxOffer } from '../../model/proxmox-offer.ts'
+import type { NodeOffer, ProxmoxOffer } from '../../model/facts/proxmox-offer.ts'
 import { isPartiallyCreated, type VmView } from './vm-view.ts'
 
 const MAX_LISTED = 20

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
-import type { HostFirewall } from '../../../../src/core/model/host-requirements.ts'
+import type { HostFirewall } from '../../../../src/core/model/facts/host-requirements.ts'
 import { blockingFirewall } from '../../../../src/core/planner/hosts/firewall.ts'
 import { homeSpec, host } from '../plan-spec.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { dryRunClient } from '../../../../runner/clients/kube-dry-run.ts'
-import { KubeApiError } from '../../../../runner/clients/kube-transport.ts'
+import { dryRunClient } from '../../../../runner/clients/kube/dry-run.ts'
+import { KubeApiError } from '../../../../runner/clients/kube/transport.ts'
 import { dryRunObjects } from '../../../../runner/cluster/dry-run.ts'
 import { Problem } from '../../../../src/core/base/problem.ts'
 import type { Fields } from '../../../../src/core/base/records.ts'

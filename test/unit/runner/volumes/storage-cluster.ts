@@ -1,5 +1,5 @@
 import type { KubeApi, ObjectRef } from '../../../../runner/clients/kube-api.ts'
-import { KubeApiError } from '../../../../runner/clients/kube-transport.ts'
+import { KubeApiError } from '../../../../runner/clients/kube/transport.ts'
 import { type Maintenance, maintainVolumes } from '../../../../runner/cluster/volumes/maintain.ts'
 import { restoreVolume, type VolumeRestore } from '../../../../runner/cluster/volumes/restore.ts'
 import { listVolumes } from '../../../../runner/workflows/volumes.ts'

@@ -1,12 +1,12 @@
-import { isRecord, text } from '../../../src/core/base/records.ts'
-import type { NodeCapacity } from '../../../src/core/model/facts.ts'
-import type { Finding } from '../../../src/core/health/finding.ts'
-import { Problem } from '../../../src/core/base/problem.ts'
-import { checkCores, shortages } from '../../../src/core/providers/proxmox/capacity.ts'
-import { deviceKey } from '../../../src/core/providers/proxmox/devices.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import type { Inventory } from '../../lan/provider.ts'
-import type { ProxmoxApi } from './api.ts'
+import { isRecord, text } from '../../../../src/core/base/records.ts'
+import type { NodeCapacity } from '../../../../src/core/model/facts.ts'
+import type { Finding } from '../../../../src/core/health/finding.ts'
+import { Problem } from '../../../../src/core/base/problem.ts'
+import { checkCores, shortages } from '../../../../src/core/providers/proxmox/capacity.ts'
+import { deviceKey } from '../../../../src/core/providers/proxmox/devices.ts'
+import type { ClusterSpec } from '../../../../src/core/spec/cluster-spec.ts'
+import type { Inventory } from '../../../lan/provider.ts'
+import type { ProxmoxApi } from '../api.ts'
 
 const MAX_NODES = 100
 const MAX_STORAGES = 100

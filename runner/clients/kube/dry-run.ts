@@ -1,12 +1,12 @@
 // The client for dry runs of unmerged text. It has one request that is not a GET, and that always has `dryRun=All`.
 // A response can quote the live object, so none leaves this file.
 import { HttpMethod, RequestContext } from '@kubernetes/client-node/dist/gen/http/http.js'
-import { parseBody } from '../../src/core/base/json.ts'
-import { type Fields, records, textAt, textsAt, valueAt } from '../../src/core/base/records.ts'
-import { holdsSecret } from '../../src/core/gitops/dry-run/skip.ts'
-import { acceptedWith, failedWith, unchecked, type Verdict } from '../../src/core/gitops/dry-run/verdict.ts'
-import type { DryRunClient } from './kube-api.ts'
-import type { KubeTransport } from './kube-transport.ts'
+import { parseBody } from '../../../src/core/base/json.ts'
+import { type Fields, records, textAt, textsAt, valueAt } from '../../../src/core/base/records.ts'
+import { holdsSecret } from '../../../src/core/gitops/dry-run/skip.ts'
+import { acceptedWith, failedWith, unchecked, type Verdict } from '../../../src/core/gitops/dry-run/verdict.ts'
+import type { DryRunClient } from '../kube-api.ts'
+import type { KubeTransport } from './transport.ts'
 
 /** Every path segment matches one of these, so none can be `..`, a subresource or a query. */
 const API_VERSION = /^(?:[a-z0-9][a-z0-9.-]{0,252}\/)?v\d[a-z0-9]{0,20}$/

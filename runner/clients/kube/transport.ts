@@ -1,12 +1,12 @@
 import type { RequestContext } from '@kubernetes/client-node'
 import { ResponseContext, SelfDecodingBody } from '@kubernetes/client-node/dist/gen/http/http.js'
 import { type Agent, request } from 'undici'
-import { parseBody } from '../../src/core/base/json.ts'
-import { messageOf, Problem } from '../../src/core/base/problem.ts'
-import type { Clock } from '../../src/ports/clock.ts'
-import { redact, redactStart } from '../../src/secrets/redact.ts'
-import { httpsAgent, type Dial, type ServerTrust } from './https-agent.ts'
-import { repeatRead } from './repeat-read.ts'
+import { parseBody } from '../../../src/core/base/json.ts'
+import { messageOf, Problem } from '../../../src/core/base/problem.ts'
+import type { Clock } from '../../../src/ports/clock.ts'
+import { redact, redactStart } from '../../../src/secrets/redact.ts'
+import { httpsAgent, type Dial, type ServerTrust } from '../https-agent.ts'
+import { repeatRead } from '../repeat-read.ts'
 
 /** The API server itself times a request out after 60 s. */
 const RESPONSE_TIMEOUT_MS = 65_000

@@ -1,8 +1,8 @@
 // Stored facts leave out both what was not found and what could not be read. Decisions tell them apart through this view.
-import { count } from '../base/count.ts'
-import { formatMinute } from '../base/instant.ts'
-import type { Observed } from '../base/observed.ts'
-import type { Facts, KubernetesFacts, LastSeen } from './facts.ts'
+import { count } from '../../base/count.ts'
+import { formatMinute } from '../../base/instant.ts'
+import type { Observed } from '../../base/observed.ts'
+import type { Facts, KubernetesFacts, LastSeen } from '../facts.ts'
 
 /** The cluster exists or existed, but the runner could not read its API. */
 export interface ApiOutage {

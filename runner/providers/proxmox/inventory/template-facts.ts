@@ -1,8 +1,8 @@
-import { isRecord } from '../../../src/core/base/records.ts'
-import type { TemplateFacts } from '../../../src/core/model/facts.ts'
-import { templateKey } from '../../../src/core/providers/proxmox/preflight.ts'
-import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
-import type { ProxmoxApi, ProxmoxVm } from './api.ts'
+import { isRecord } from '../../../../src/core/base/records.ts'
+import type { TemplateFacts } from '../../../../src/core/model/facts.ts'
+import { templateKey } from '../../../../src/core/providers/proxmox/preflight.ts'
+import type { ClusterSpec } from '../../../../src/core/spec/cluster-spec.ts'
+import type { ProxmoxApi, ProxmoxVm } from '../api.ts'
 
 const MAX_STORAGES = 200
 /** Every drive that a clone gets, including CD-ROM and cloud-init drives. */

@@ -1,7 +1,7 @@
-import { records, text } from '../../../src/core/base/records.ts'
-import type { VmRemovalFacts } from '../../../src/core/model/facts.ts'
-import type { ProxmoxApi, ProxmoxVm } from './api.ts'
-import { ifReadable } from './nodes.ts'
+import { records, text } from '../../../../src/core/base/records.ts'
+import type { VmRemovalFacts } from '../../../../src/core/model/facts.ts'
+import type { ProxmoxApi, ProxmoxVm } from '../api.ts'
+import { ifReadable } from '../nodes.ts'
 
 const MAX_NAMES = 20
 const NAME = /^[\w.:-]{1,100}$/

@@ -1,7 +1,7 @@
 import * as z from 'zod'
-import type { NodeOffer, ProxmoxOffer } from '../../../src/core/model/proxmox-offer.ts'
-import type { ProxmoxApi, ProxmoxVm } from './api.ts'
-import { ifReadable, offlineNodes, type ProxmoxNode, readStorages } from './nodes.ts'
+import type { NodeOffer, ProxmoxOffer } from '../../../../src/core/model/facts/proxmox-offer.ts'
+import type { ProxmoxApi, ProxmoxVm } from '../api.ts'
+import { ifReadable, offlineNodes, type ProxmoxNode, readStorages } from '../nodes.ts'
 import { readQuorum } from './quorum.ts'
 
 /** A longer list is left out, because a truncated one would make names look missing. */

@@ -1,4 +1,4 @@
-import type { FirewallRule } from './steps/host.ts'
+import type { FirewallRule } from '../steps/host.ts'
 
 /** What the spec asks of a machine before it may become a node. */
 export interface HostNeeds {

@@ -1,4 +1,4 @@
-import { isRecord } from '../../../src/core/base/records.ts'
+import { isRecord } from '../../../../src/core/base/records.ts'
 import type {
   DiskFacts,
   Facts,
@@ -6,27 +6,27 @@ import type {
   TemplateFacts,
   VmFacts,
   VmIdentity,
-} from '../../../src/core/model/facts.ts'
-import { markedMachine } from '../../../src/core/model/owner-mark.ts'
-import { deviceKey } from '../../../src/core/providers/proxmox/devices.ts'
-import { imageKey } from '../../../src/core/providers/proxmox/plan.ts'
-import { Problem } from '../../../src/core/base/problem.ts'
-import type { ClusterSpec, VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
-import { bootDisk, coresOf, memoryMiB, ownedDisks } from './disk.ts'
-import { isCreatingVm } from './running-tasks.ts'
-import { isBeingCreated } from './owned-vm.ts'
-import type { Lan } from '../../lan/lan.ts'
-import type { Inventory } from '../../lan/provider.ts'
-import type { ProxmoxApi, ProxmoxVm } from './api.ts'
+} from '../../../../src/core/model/facts.ts'
+import { markedMachine } from '../../../../src/core/model/owner-mark.ts'
+import { deviceKey } from '../../../../src/core/providers/proxmox/devices.ts'
+import { imageKey } from '../../../../src/core/providers/proxmox/plan.ts'
+import { Problem } from '../../../../src/core/base/problem.ts'
+import type { ClusterSpec, VirtualMachine } from '../../../../src/core/spec/cluster-spec.ts'
+import { bootDisk, coresOf, memoryMiB, ownedDisks } from '../disk.ts'
+import { isCreatingVm } from '../running-tasks.ts'
+import { isBeingCreated } from '../owned-vm.ts'
+import type { Lan } from '../../../lan/lan.ts'
+import type { Inventory } from '../../../lan/provider.ts'
+import type { ProxmoxApi, ProxmoxVm } from '../api.ts'
 import { templateFacts } from './template-facts.ts'
 import { readCapacity } from './capacity.ts'
-import { proxmoxApi } from './connect.ts'
-import { offlineNodes, readNodes } from './nodes.ts'
+import { proxmoxApi } from '../connect.ts'
+import { offlineNodes, readNodes } from '../nodes.ts'
 import { readRemovalFacts } from './removal-facts.ts'
 import { type Unread, unreachableVms } from './unreachable-vms.ts'
 import { readOffer } from './offers.ts'
-import type { ProxmoxOffer } from '../../../src/core/model/proxmox-offer.ts'
-import { tagFacts } from './tag-vm.ts'
+import type { ProxmoxOffer } from '../../../../src/core/model/facts/proxmox-offer.ts'
+import { tagFacts } from '../tag-vm.ts'
 
 /** Maximum number of stray VMs reported. More indicate a mistake that the user must investigate anyway. */
 const MAX_STRAYS = 200

@@ -1,6 +1,6 @@
-import { getOwn } from '../../../src/core/base/records.ts'
-import type { Facts, VmIdentity } from '../../../src/core/model/facts.ts'
-import type { VirtualMachine } from '../../../src/core/spec/cluster-spec.ts'
+import { getOwn } from '../../../../src/core/base/records.ts'
+import type { Facts, VmIdentity } from '../../../../src/core/model/facts.ts'
+import type { VirtualMachine } from '../../../../src/core/spec/cluster-spec.ts'
 
 /** What Proxmox reported about the VMs that it could not inspect. */
 export interface Unread {

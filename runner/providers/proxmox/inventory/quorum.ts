@@ -1,7 +1,7 @@
-import { records } from '../../../src/core/base/records.ts'
-import type { ProxmoxOffer } from '../../../src/core/model/proxmox-offer.ts'
-import type { ProxmoxApi } from './api.ts'
-import { ifReadable, offlineNodes, type ProxmoxNode } from './nodes.ts'
+import { records } from '../../../../src/core/base/records.ts'
+import type { ProxmoxOffer } from '../../../../src/core/model/facts/proxmox-offer.ts'
+import type { ProxmoxApi } from '../api.ts'
+import { ifReadable, offlineNodes, type ProxmoxNode } from '../nodes.ts'
 
 /**
  * `undefined` if the cluster has quorum. Only `/cluster/status` knows about a QDevice and changed votes, and it needs Sys.Audit
