@@ -18,8 +18,9 @@ const places = await placesOfMaking()
 /** The sample crashes once in each kind of step, when the step has had its effect but the journal does not know it. */
 const crashes = ALL
   ? places.journal
-  : firstOfEachKind(places.journal.filter(([entry]) => entry.startsWith('done of ')).toSorted(), ([entry]) =>
-      entry.replace(/\/.*/, ''),
+  : firstOfEachKind(
+      places.journal.filter(([entry]) => entry.startsWith('done of ')).toSorted(([a], [b]) => a.localeCompare(b, 'en')),
+      ([entry]) => entry.replace(/\/.*/, ''),
     )
 
 /** `PUT /nodes/pve1/qemu/401/config` and the same request for VM 402 are of one kind. */
