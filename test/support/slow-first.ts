@@ -20,10 +20,11 @@ export const SLOW_FILES = [
   'test/integration/root/',
   'test/integration/programs/',
   'test/integration/runner/',
+  // These start git thousands of times, which costs less before simulated clusters have grown the workers' heaps.
+  'test/unit/cli/',
   'test/e2e/',
   'test/contract/',
   'test/unit/runner/',
-  'test/unit/cli/',
 ]
 
 /**
