@@ -1,11 +1,11 @@
 import { MINUTE_MS } from '../src/core/base/duration.ts'
-import { textAt, valueAt } from '../src/core/base/records.ts'
+import { listAt, textAt, valueAt } from '../src/core/base/records.ts'
 import { applySymptom, commitsIn, RETRIED_MS } from '../src/core/health/apply-error.ts'
 import { keyOf, workloadQueries } from '../src/core/health/workload.ts'
 import type { KubeObject } from '../src/core/model/component.ts'
-import { conditionOf, shortMessage } from '../src/core/model/conditions.ts'
-import type { Symptom } from '../src/core/model/rollout.ts'
-import type { ObservedUnit, UnitReader, UnitStatus } from '../src/core/model/unit.ts'
+import { conditionOf, messageField, shortMessage } from '../src/core/model/conditions.ts'
+import { objectKey, type Symptom } from '../src/core/model/rollout.ts'
+import type { ObservedUnit, UnhealthyObject, UnitReader, UnitStatus } from '../src/core/model/unit.ts'
 import { GIT_REPO, NAMESPACE } from './objects.ts'
 import { DEPENDENCY_ERROR, isApplied } from './status.ts'
 
@@ -53,8 +53,6 @@ function deploymentsOf({ unit, related, bundle }: ObservedUnit): readonly KubeOb
 function repoStatus(observed: ObservedUnit): UnitStatus {
   const { unit: repo } = observed
   const deployments = deploymentsOf(observed)
-  const commitOf = (deployment: KubeObject): readonly string[] =>
-    commitsIn(deployment.metadata.labels?.['fleet.cattle.io/commit'])
   const errors = deployments.flatMap((deployment) => {
     const error = ['Deployed', 'Installed']
       .map((type) => conditionOf(deployment, type))
@@ -73,12 +71,15 @@ function repoStatus(observed: ObservedUnit): UnitStatus {
     stalled?.status === 'True' && fetched !== undefined
       ? { commits: [fetched], symptom: patient(applySymptom(keyOf(repo), stalled.message, { reason: 'Stalled' })) }
       : undefined
+  const failure =
+    jobFailure ??
+    (failed && { commits: commitOf(failed.deployment), symptom: deploySymptom(failed.deployment, failed.message) })
   return {
     applied: isDone ? [...commits] : [],
     isCurrent: isDone,
-    failure:
-      jobFailure ??
-      (failed && { commits: commitOf(failed.deployment), symptom: deploySymptom(failed.deployment, failed.message) }),
+    failure,
+    unhealthy: deployments.filter(isApplied).flatMap(unreadyObjects),
+    waiting: isDone || failure !== undefined ? undefined : { object: keyOf(repo), reason: 'WaitApplied' },
     obstacle:
       pollingFailure(repo) ??
       (errors[0] && { object: bundleKey(errors[0].deployment), reason: 'DependencyNotReady', graceMs: DEPENDENCY_MS }),
@@ -86,6 +87,24 @@ function repoStatus(observed: ObservedUnit): UnitStatus {
     isRemote: repo.metadata.namespace !== NAMESPACE,
     source: { id: keyOf(repo), commit: fetched },
   }
+}
+
+const commitOf = (deployment: KubeObject): readonly string[] =>
+  commitsIn(deployment.metadata.labels?.['fleet.cattle.io/commit'])
+
+/**
+ * The agent lists at most ten objects.
+ * @see rancher/fleet, internal/cmd/agent/deployer/monitor/updatestatus.go (nonReady)
+ */
+function unreadyObjects(deployment: KubeObject): readonly UnhealthyObject[] {
+  return listAt(deployment, 'status', 'nonReadyStatus').map((one) => ({
+    object: objectKey({ kind: textAt(one, 'kind'), namespace: textAt(one, 'namespace'), name: textAt(one, 'name') }),
+    ...messageField(listAt(one, 'summary', 'message').join('; ')),
+    commits: commitOf(deployment),
+    ...(valueAt(one, 'summary', 'error') === true
+      ? { verdict: 'failed', reason: 'Degraded', graceMs: RETRIED_MS }
+      : { verdict: 'waiting', reason: 'NotReady', graceMs: Infinity }),
+  }))
 }
 
 const bundleKey = ({ metadata }: KubeObject): string => `Bundle ${metadata.name}`

@@ -3,6 +3,7 @@ import type { KubeObject } from '../src/core/model/component.ts'
 import { conditionOf, lacksCrdOrWebhook, shortMessage, statusOf } from '../src/core/model/conditions.ts'
 import type { EngineFetch, DecryptionStatus } from '../src/core/model/gitops-engine.ts'
 import type { EngineStatus } from '../src/core/model/facts.ts'
+import { isInProgress } from './conditions.ts'
 import { NAMESPACE, REQUESTED, SYNC } from './objects.ts'
 
 /**
@@ -54,13 +55,6 @@ function describeProgress(object: KubeObject): string {
   const ready = conditionOf(object, 'Ready')
   const detail = ready === undefined ? 'no status reported yet' : `${ready.reason}: ${ready.message}`
   return shortMessage(`${object.kind} ${object.metadata.name}: ${detail}`)
-}
-
-/** True if `Ready=False` means "still in progress". */
-export function isInProgress({ reason, message }: { readonly reason: string; readonly message: string }): boolean {
-  // helm-controller gives the same reason while a chart is being fetched and after that has failed.
-  if (reason === 'SourceNotReady') return /(?:has not been reconciled|does not have an artifact)$/.test(message)
-  return ['DependencyNotReady', 'Progressing', 'ProgressingWithRetry', 'ArtifactFailed'].includes(reason)
 }
 
 function isReconciled(object: KubeObject): boolean {

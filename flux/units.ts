@@ -3,11 +3,13 @@ import { records, textAt, valueAt } from '../src/core/base/records.ts'
 import { applySymptom, commitsIn, reasonCode, RETRIED_MS } from '../src/core/health/apply-error.ts'
 import { isObserved, keyOf, WORKLOAD_KINDS } from '../src/core/health/workload.ts'
 import type { KubeObject } from '../src/core/model/component.ts'
-import { type Condition, conditionOf, shortMessage } from '../src/core/model/conditions.ts'
-import { objectKey, type Symptom } from '../src/core/model/rollout.ts'
-import type { ObservedUnit, UnitReader, UnitStatus } from '../src/core/model/unit.ts'
+import { type Condition, shortMessage } from '../src/core/model/conditions.ts'
+import { type Fault, objectKey, type Symptom } from '../src/core/model/rollout.ts'
+import type { ObservedUnit, UnhealthyObject, UnitReader, UnitStatus } from '../src/core/model/unit.ts'
+import { currentCondition, isInProgress } from './conditions.ts'
+import { unhealthyObjectsIn } from './health-check.ts'
 import { NAMESPACE, SYNC } from './objects.ts'
-import { isInProgress } from './status.ts'
+import { chartFailure, fetchFailure, sourcesOf } from './sources.ts'
 
 /** The timeout of a chart's installation. A dependency may take that long. */
 const DEPENDENCY_MS = 10 * MINUTE_MS
@@ -15,17 +17,16 @@ const DEPENDENCY_MS = 10 * MINUTE_MS
 export const fluxUnits: UnitReader = {
   root: { kind: 'Kustomization', namespace: NAMESPACE, name: SYNC },
   kinds: { Kustomization: 'kustomize.toolkit.fluxcd.io/v1', HelmRelease: 'helm.toolkit.fluxcd.io/v2' },
-  related(unit) {
-    const source = (field: string): string => textAt(unit, 'spec', 'sourceRef', field)
-    if (source('kind') !== 'GitRepository') return []
-    const namespace = source('namespace') || unit.metadata.namespace
-    return [{ apiVersion: 'source.toolkit.fluxcd.io/v1', kind: 'GitRepository', namespace, name: source('name') }]
+  related: sourcesOf,
+  status(observed) {
+    const { unit } = observed
+    const status = unit.kind === 'HelmRelease' ? releaseStatus(observed) : kustomizationStatus(observed)
+    return {
+      ...status,
+      waiting: status.failure === undefined ? progressOf(unit) : undefined,
+      isRemote: valueAt(unit, 'spec', 'kubeConfig') !== undefined,
+    }
   },
-  status: (observed) => ({
-    ...(observed.unit.kind === 'HelmRelease' ? releaseStatus(observed.unit) : kustomizationStatus(observed)),
-    paused: [observed.unit, ...observed.related].some(isSuspended) ? 'Suspended' : undefined,
-    isRemote: valueAt(observed.unit, 'spec', 'kubeConfig') !== undefined,
-  }),
   workloads({ unit: { apiVersion, metadata } }) {
     const [group] = apiVersion.split('/')
     const labels = { [`${group}/name`]: metadata.name, [`${group}/namespace`]: metadata.namespace ?? '' }
@@ -35,11 +36,12 @@ export const fluxUnits: UnitReader = {
 
 const isSuspended = (object: KubeObject): boolean => valueAt(object, 'spec', 'suspend') === true
 
-/** A condition, unless it is about an earlier spec. */
-function currentCondition(object: KubeObject, type: string): Condition | undefined {
-  const found = records(valueAt(object, 'status', 'conditions')).find((one) => one['type'] === type)
-  const generation = valueAt(object, 'metadata', 'generation')
-  return (found?.['observedGeneration'] ?? generation) === generation ? conditionOf(object, type) : undefined
+/** What the controller last said of an object that is not ready. */
+function progressOf(object: KubeObject): Fault | undefined {
+  const ready = currentCondition(object, 'Ready')
+  if (ready?.status === 'True' && isObserved(object)) return undefined
+  if (ready === undefined || ready.status === 'True') return { object: keyOf(object), reason: 'NotReconciled' }
+  return { object: keyOf(object), reason: reasonCode(ready.reason), message: shortMessage(ready.message) }
 }
 
 /**
@@ -62,9 +64,22 @@ function kustomizationStatus({ unit, related: [source] }: ObservedUnit): UnitSta
     failure: hasFailed
       ? { commits: attempts, symptom: applySymptom(namedIn(ready.message) ?? keyOf(unit), ready.message, ready) }
       : undefined,
+    unhealthy: ready?.reason === 'HealthCheckFailed' ? failedHealthCheck(unit, ready.message, attempts) : undefined,
     obstacle: fetchFailure(source) ?? awaitedDependency(unit, ready),
+    paused: isSuspended(unit) || (source !== undefined && isSuspended(source)) ? 'Suspended' : undefined,
     source: source && { id: keyOf(source), commit: commitsIn(valueAt(source, 'status', 'artifact', 'revision'))[0] },
   }
+}
+
+function failedHealthCheck(unit: KubeObject, message: string, commits: readonly string[]): readonly UnhealthyObject[] {
+  const named = unhealthyObjectsIn(message, commits)
+  const whole = {
+    object: keyOf(unit),
+    reason: 'HealthCheckFailed',
+    message: shortMessage(message),
+    graceMs: RETRIED_MS,
+  }
+  return named.length > 0 ? named : [{ ...whole, verdict: 'failed', commits }]
 }
 
 /** The object that an error begins with, as in `Deployment/photos/web dry-run failed`, or whose decryption failed. */
@@ -76,7 +91,7 @@ function namedIn(message: string): string | undefined {
 }
 
 /** @see fluxcd/helm-controller, internal/controller/helmrelease_controller.go (reconcileRelease) */
-function releaseStatus(release: KubeObject): UnitStatus {
+function releaseStatus({ unit: release, related }: ObservedUnit): UnitStatus {
   const ready = currentCondition(release, 'Ready')
   // After a rollback, `Ready` names the rollback and `Released` the error.
   const error = [currentCondition(release, 'Released'), ready].find(
@@ -84,31 +99,22 @@ function releaseStatus(release: KubeObject): UnitStatus {
   )
   const hasFailed = ready?.status === 'False' && error !== undefined && error.reason !== 'HealthCheckCanceled'
   const isFinal = ['InstallFailed', 'UpgradeFailed', 'TestFailed'].includes(error?.reason ?? '')
+  const symptom = hasFailed
+    ? applySymptom(keyOf(release), error.message, { ...error, graceMs: isFinal ? 0 : RETRIED_MS })
+    : undefined
+  // A release stays ready at its old version until the source has an artifact for the new one.
+  const lacksChart = chartFailure(related)
   const isAttempted =
     valueAt(release, 'status', 'lastAttemptedGeneration') === valueAt(release, 'metadata', 'generation')
   return {
     applied: [],
-    isCurrent: isObserved(release) && ready?.status === 'True',
+    isCurrent: isObserved(release) && ready?.status === 'True' && lacksChart === undefined,
     installing: isAttempted ? { commits: [] } : undefined,
-    failure: hasFailed
-      ? {
-          commits: [],
-          symptom: applySymptom(keyOf(release), error.message, { ...error, graceMs: isFinal ? 0 : RETRIED_MS }),
-        }
-      : undefined,
+    failure: lacksChart ?? (symptom && { commits: [], symptom }),
+    unhealthy: hasFailed ? unhealthyObjectsIn(error.message, []) : undefined,
     obstacle: awaitedDependency(release, ready),
+    paused: isSuspended(release) ? 'Suspended' : undefined,
     deployedAt: textAt(records(valueAt(release, 'status', 'history'))[0], 'lastDeployed') || undefined,
-  }
-}
-
-function fetchFailure(source: KubeObject | undefined): Symptom | undefined {
-  const ready = conditionOf(source, 'Ready')
-  if (source === undefined || ready?.status !== 'False' || isInProgress(ready)) return undefined
-  return {
-    object: keyOf(source),
-    reason: reasonCode(ready.reason),
-    message: shortMessage(ready.message),
-    graceMs: RETRIED_MS,
   }
 }
 

@@ -15,7 +15,7 @@ export interface ClusterReader {
 
 /** Requests only what is asked for, so that its cost does not grow with the cluster. */
 export function selectiveReader(kube: KubeApi): ClusterReader {
-  const find = once(async ({ apiVersion, kind, namespace, name, labels }: ObjectQuery) => {
+  const read = once(async ({ apiVersion, kind, namespace, name, labels }: ObjectQuery) => {
     const where = namespace === undefined ? {} : { namespace }
     if (name !== undefined)
       return [await kube.get({ apiVersion, kind, name, ...where })].filter((one) => one !== undefined)
@@ -30,6 +30,11 @@ export function selectiveReader(kube: KubeApi): ClusterReader {
         throw error
       })
   })
+  const find: ClusterReader['find'] = ({ optional, ...query }) =>
+    read(query).catch((error: unknown) => {
+      if (optional === true && isProblem(error, 'kube.forbidden')) return []
+      throw error
+    })
   const operators = once(() => sopsOperators(kube))
   const observe = once(
     (workload: KubeObject) => observeWorkload(kube, workload),
@@ -41,8 +46,8 @@ export function selectiveReader(kube: KubeApi): ClusterReader {
 /** Lists each kind once, for a judgement of the whole cluster. */
 export function listingReader(kube: KubeApi): ClusterReader {
   const selective = selectiveReader(kube)
-  const find: ClusterReader['find'] = async ({ apiVersion, kind, namespace, name, labels = {} }) =>
-    (await selective.find({ apiVersion, kind })).filter(
+  const find: ClusterReader['find'] = async ({ apiVersion, kind, namespace, name, labels = {}, optional }) =>
+    (await selective.find({ apiVersion, kind, optional })).filter(
       ({ metadata }) =>
         (namespace ?? metadata.namespace) === metadata.namespace &&
         (name ?? metadata.name) === metadata.name &&

@@ -1,5 +1,5 @@
 import type { KubeObject } from './component.ts'
-import type { ObjectName, Symptom } from './rollout.ts'
+import type { Fault, ObjectName, Symptom } from './rollout.ts'
 
 /** One object by name, or all that have some labels. */
 export interface ObjectQuery {
@@ -8,9 +8,30 @@ export interface ObjectQuery {
   readonly namespace?: string | undefined
   readonly name?: string | undefined
   readonly labels?: Readonly<Record<string, string>> | undefined
+  /** It only adds detail, so nothing is found if the runner may not read the kind. */
+  readonly optional?: boolean | undefined
 }
 
-/** What a Kustomization, HelmRelease, Application or GitRepo reports. It says nothing of the workloads' health. */
+/**
+ * An applied object or a hook that the engine names as not healthy. Its name comes from the cluster, and an engine names
+ * it whichever commit broke it. If the engine names no object, as Argo CD 3 does by default, `object` is the unit.
+ */
+export interface UnhealthyObject extends Symptom {
+  /**
+   * - `failed`: the engine calls it failed, stalled or degraded.
+   * - `timed-out`: it was still in progress when the unit's own timeout ended, and may yet become ready.
+   * - `waiting`: it is in progress, and the engine has no deadline for it. `graceMs` is infinite.
+   */
+  readonly verdict: 'failed' | 'timed-out' | 'waiting'
+  /** The commits that the unit had applied when it said so. Empty if the engine names none. */
+  readonly commits: readonly string[]
+  /** It ran as a hook of a sync of `commits`, so it concerns them even if they did not change it. */
+  readonly isHook?: boolean | undefined
+  /** Since when the unit has been degraded, if the engine records that. */
+  readonly since?: string | undefined
+}
+
+/** What a Kustomization, HelmRelease, Application or GitRepo reports. Without health checks, it says nothing of its objects' health. */
 export interface UnitStatus {
   /** Commits whose objects it has applied. */
   readonly applied: readonly string[]
@@ -18,10 +39,20 @@ export interface UnitStatus {
   readonly isCurrent: boolean
   /** It has not finished, but may be waiting for workloads that it has already changed. */
   readonly installing?: { readonly commits: readonly string[] } | undefined
-  /** Why it cannot apply `commits`. They are empty if the engine does not name any. */
+  /**
+   * Why it cannot apply `commits`. They are empty if the engine does not name any. The symptom's object is the rejected
+   * object, the hook that failed the sync, the source that cannot provide a release's chart, or else the unit.
+   */
   readonly failure?:
     | { readonly commits: readonly string[]; readonly symptom: Symptom; readonly since?: string | undefined }
     | undefined
+  /**
+   * The result of the engine's own health checks. It does not affect `applied`. Flux clears it while it checks again, and a
+   * failed release or sync has a `failure` too.
+   */
+  readonly unhealthy?: readonly UnhealthyObject[] | undefined
+  /** What the engine is doing or waiting for, if it is not done and has no `failure`. This is never an error in itself. */
+  readonly waiting?: Fault | undefined
   /** A failure of its source or of a dependency, which no commit to this unit causes. */
   readonly obstacle?: Symptom | undefined
   /** Why it applies nothing by itself. */
