@@ -16,7 +16,7 @@ import { machineFacts, providerFacts, readInventories } from './provider-facts.t
 import { withPins } from '../host/host-names.ts'
 import { bucketAddress } from '../../src/core/model/runner-policy.ts'
 import { hasJoined } from '../../src/core/model/membership.ts'
-import { apiOutage } from '../../src/core/model/facts/observations.ts'
+import { apiOutage, observeHost } from '../../src/core/model/facts/observations.ts'
 import { mayBeInCluster } from '../../src/core/planning/context.ts'
 import { providerOf } from '../../src/core/providers/index.ts'
 
@@ -83,8 +83,8 @@ export async function gatherFacts(spec: ClusterSpec, lan: ClusterLan, before?: F
 function lastSeen(spec: ClusterSpec, now: Facts, before: Facts | undefined): Pick<Facts, 'lastSeen'> {
   if (before === undefined || apiOutage(now) === undefined) return {}
   const mayRemain = (machine: Machine): boolean => {
-    const host = now.machines[machine.name]?.host
-    return mayBeInCluster(now, { machine, presence: providerOf(machine).presence(now, machine), ...(host && { host }) })
+    const host = observeHost(now, machine.name)
+    return mayBeInCluster(now, { machine, presence: providerOf(machine).presence(now, machine), host })
   }
   if (!spec.machines.some((machine) => machine.role === 'control-plane' && mayRemain(machine))) return {}
   const { takenAt: at, kubernetes, gitops } = before

@@ -4,6 +4,7 @@ import type { ProblemFields } from '../core/base/problem.ts'
 import { clusterChange } from '../core/report/plan-summary.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { planWithFacts } from './versions.ts'
+import { apiOutage } from '../core/model/facts/observations.ts'
 
 export type Comparison = { readonly differences: readonly Difference[] } | { readonly problem: ProblemFields }
 
@@ -21,7 +22,8 @@ const NOT_OBSERVED: ProblemFields = {
  */
 export function compareWithSpec(spec: ClusterSpec, facts: Facts): Comparison {
   if (facts.imported?.problem !== undefined) return { problem: { ...facts.imported.problem, retry: 'later' } }
-  if (facts.apiSilent === true || Object.keys(facts.providerErrors ?? {}).length > 0) return { problem: NOT_OBSERVED }
+  if (apiOutage(facts) !== undefined || Object.keys(facts.providerErrors ?? {}).length > 0)
+    return { problem: NOT_OBSERVED }
   const machines = Object.entries(facts.machines).map(
     ([name, machine]) => [name, { ...machine, ...(machine.host && { host: maintained(spec, machine.host) }) }] as const,
   )

@@ -3,6 +3,7 @@ import type { Plan } from '../core/model/plan.ts'
 import { hasRole, type StepId } from '../core/model/step.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { planWithFacts } from './versions.ts'
+import { apiResponds } from '../core/model/facts/observations.ts'
 
 /**
  * The steps that are still needed after a plan has succeeded, such as those that could not be planned while an API was
@@ -12,7 +13,7 @@ import { planWithFacts } from './versions.ts'
  */
 export function remainingSteps(spec: ClusterSpec, applied: Plan, facts: Facts): readonly StepId[] {
   // Without the API, a plan looks like that of a new cluster.
-  if (facts.kubernetes === undefined) return []
+  if (!apiResponds(facts)) return []
   const done = new Set(applied.steps.map(({ id }) => id))
   const optional = new Set(spec.machines.filter((machine) => machine.optional).map(({ name }) => name))
   return (planWithFacts(spec, facts).plan?.steps ?? [])

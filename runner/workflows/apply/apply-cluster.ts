@@ -25,6 +25,7 @@ import { desiredRetention } from '../../../src/core/model/retention.ts'
 import { prepareVolumes, type VolumesUi } from './apply-volumes.ts'
 import { volumeMaintenance } from '../volumes.ts'
 import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
+import { apiOutage } from '../../../src/core/model/facts/observations.ts'
 
 export interface ApplyRequest {
   readonly config: RunnerConfig
@@ -159,7 +160,7 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
     }).finally(() => view.end())
     if (outcome.outcome === 'succeeded' && isWhole && spec.lifecycle !== 'destroy') {
       const remaining = remainingSteps(spec, plan, facts)
-      const isUnobserved = observed.apiSilent === true && facts.apiSilent === true
+      const isUnobserved = apiOutage(observed) !== undefined && apiOutage(facts) !== undefined
       if (remaining.length > 0 || isUnobserved) return { outcome: 'incomplete', job, facts, notes, remaining }
     }
     if (outcome.outcome === 'succeeded' && isWhole) recordAppliedSpec(keys, repository, resolveVersions(spec, observed))

@@ -1,6 +1,7 @@
 import { lastTime } from '../base/cron.ts'
 import { formatMinute, type Instant } from '../base/instant.ts'
 import type { DrillFacts, DrillFailure, DumpFacts, Facts } from './facts.ts'
+import { wasCreated } from './facts/observations.ts'
 
 /** The grace period before a backup is reported as overdue. It covers a runner restart or a control plane upgrade. */
 const GRACE_MS = 3_600_000
@@ -35,7 +36,7 @@ export function backupState(
   lastRun?: Instant,
   at: Instant = facts.takenAt,
 ): BackupState | undefined {
-  const exists = facts.kubernetes !== undefined || facts.apiSilent === true
+  const exists = wasCreated(facts)
   if (spec.backup === undefined || !exists) return undefined
   const { schedule, s3 } = spec.backup.etcd
   const now = Date.parse(at)

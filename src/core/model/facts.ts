@@ -228,6 +228,8 @@ export interface VmFacts extends VmRemovalFacts {
 
 export interface HostFacts {
   readonly reachable: boolean
+  /** Of a host that is not `reachable`: when this runner last inspected it. */
+  readonly lastSeenAt?: Instant
   /** The host rejects the runner's SSH key, or is a VM that was created for another runner's. */
   readonly loginRefused?: true
   /** The host accepts the login, but its user cannot become root. It is not `reachable`. */

@@ -1,6 +1,7 @@
 import type { StepId } from '../model/step.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { isMember, type PlanContext } from '../planning/context.ts'
+import { apiResponds, hostOutage } from '../model/facts/observations.ts'
 
 /**
  * Takes a backup before a risky change. Does nothing if there is no cluster or the spec has no `backup`.
@@ -14,8 +15,8 @@ export function planSnapshot(
   after: readonly StepId[] = [],
 ): readonly StepId[] {
   const members = machines.filter((view) => view.machine.role === 'control-plane' && isMember(view))
-  const source = members.find((view) => view.node?.ready === true && view.host?.reachable !== false) ?? members[0]
-  if (spec.backup === undefined || facts.kubernetes === undefined || source === undefined) return []
+  const source = members.find((view) => view.node?.ready === true && hostOutage(view.host) === undefined) ?? members[0]
+  if (spec.backup === undefined || !apiResponds(facts) || source === undefined) return []
   const { recipients, keep } = spec.backup.etcd
   const id = `snapshot-etcd/${spec.name}`
   draft.add({

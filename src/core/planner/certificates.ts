@@ -6,6 +6,8 @@ import { isMember, type MachineView, mayBeInCluster, type PlanContext } from '..
 import type { PlanDraft } from '../planning/draft.ts'
 import { needsUpgrade } from '../planning/needs-upgrade.ts'
 import { isInThisCluster } from '../model/membership.ts'
+import { apiResponds } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /**
  * Renews certificates that expire soon: one machine at a time, control planes first, before any drain. An upgrade renews
@@ -17,7 +19,7 @@ export function planCertificates(context: PlanContext, draft: PlanDraft): void {
   const views = certificates.renewedRoles.flatMap((role) => machines.filter(({ machine }) => machine.role === role))
   for (const view of views) {
     const { name, role } = view.machine
-    const until = view.host?.certificatesUntil
+    const until = ifPresent(view.host)?.certificatesUntil
     if (!isMember(view) || view.skipped || until === undefined) continue
     const days = daysUntil(until, Date.parse(facts.takenAt))
     if (days > RENEW_BEFORE_DAYS || needsUpgrade(context, view)) continue
@@ -43,18 +45,18 @@ function renewalStep({ spec }: PlanContext, { machine, target, mark }: MachineVi
  * reject an expired certificate and a K3s server cannot report its health, so no quorum gate would pass.
  */
 export function expiredControlPlanes({ facts, machines }: PlanContext): readonly MachineView[] {
-  const apiResponds = facts.kubernetes !== undefined
+  const isUp = apiResponds(facts)
   const now = Date.parse(facts.takenAt)
   return joinedControlPlanes(machines).filter((view) => {
-    const until = view.host?.certificatesUntil
-    if (until === undefined || (apiResponds && (!isMember(view) || view.skipped))) return false
+    const until = ifPresent(view.host)?.certificatesUntil
+    if (until === undefined || (isUp && (!isMember(view) || view.skipped))) return false
     // Only the day of expiry is known. While the API responds, the certificates may be valid until the end of that day.
-    return daysUntil(until, now) < (apiResponds ? -1 : 0)
+    return daysUntil(until, now) < (isUp ? -1 : 0)
   })
 }
 
 function joinedControlPlanes(machines: readonly MachineView[]): readonly MachineView[] {
-  return machines.filter(({ machine, host }) => machine.role === 'control-plane' && isInThisCluster(host))
+  return machines.filter(({ machine, host }) => machine.role === 'control-plane' && isInThisCluster(ifPresent(host)))
 }
 
 /**
@@ -90,7 +92,7 @@ export function planExpiredCertificates(context: PlanContext, draft: PlanDraft):
       `renew-certificates/${view.machine.name}${awaits === 'certificates' ? '/start' : ''}`,
       view,
       { ...(skipsGates ? { silent: true } : {}), ...(awaits === undefined ? {} : { awaits }) },
-      `certificates expired on ${view.host?.certificatesUntil}: ${effect}`,
+      `certificates expired on ${ifPresent(view.host)?.certificatesUntil}: ${effect}`,
     )
   }
   for (const view of expired.filter((_, index) => awaited(index) === 'certificates'))
@@ -121,11 +123,10 @@ function expiredNotes(context: PlanContext): readonly string[] {
   const { spec, facts } = context
   const expired = expiredControlPlanes(context).length
   if (expired === 0) return []
-  const state =
-    facts.kubernetes === undefined
-      ? `The API of ${spec.name} is unreachable because its control plane certificates have expired`
-      : `Control plane certificates of ${spec.name} have expired, so this plan only renews them`
-  const together = facts.kubernetes !== undefined && recoveryOf(context) === 'together' && expired > 1
+  const state = !apiResponds(facts)
+    ? `The API of ${spec.name} is unreachable because its control plane certificates have expired`
+    : `Control plane certificates of ${spec.name} have expired, so this plan only renews them`
+  const together = apiResponds(facts) && recoveryOf(context) === 'together' && expired > 1
   return [
     ...(together
       ? [`Control planes of ${spec.name} restart at the same time, so its API may be unavailable until they are back`]
@@ -136,7 +137,7 @@ function expiredNotes(context: PlanContext): readonly string[] {
 
 /** Rotating a CA affects every node and every kubeconfig, so the user decides when to do it. */
 function caExpiryNotes({ spec, facts, machines }: PlanContext): readonly string[] {
-  const [earliest] = machines.flatMap(({ host }) => host?.authoritiesUntil ?? []).toSorted()
+  const [earliest] = machines.flatMap(({ host }) => ifPresent(host)?.authoritiesUntil ?? []).toSorted()
   if (earliest === undefined || daysUntil(earliest, Date.parse(facts.takenAt)) > CA_EXPIRY_WARNING_DAYS) return []
   return [
     `The CAs of ${spec.name} expire on ${earliest}, and with them every certificate that they signed. They are not renewed automatically: ${distributionOf(spec).certificates.caRotationGuide}`,

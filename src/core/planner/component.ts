@@ -10,7 +10,7 @@ import type { PlanDraft } from '../planning/draft.ts'
 import { initIds } from './nodes.ts'
 import type { ClusterContext } from '../planning/context.ts'
 import { describeValues } from '../gitops/values.ts'
-import { wasCreated } from '../model/facts/observations.ts'
+import { apiResponds, clusterOr, wasCreated } from '../model/facts/observations.ts'
 
 /** Applies and removes the components that the runner owns: the CNI, and CRDs that other components need. */
 export function planComponents(context: ClusterContext, draft: PlanDraft): void {
@@ -18,7 +18,7 @@ export function planComponents(context: ClusterContext, draft: PlanDraft): void 
   const components = runnerComponents(blueprint)
   for (const component of components) {
     const componentDigest = digest(component)
-    const observed = getOwn(facts.kubernetes?.components ?? {}, component.name)
+    const observed = getOwn(clusterOr(facts, 'as-new')?.components ?? {}, component.name)
     if (observed === componentDigest || keptComponent(context, component) !== undefined) continue
     // CNI pods restart node by node. After a backend change, pods on different nodes cannot connect until all have it.
     const isNetwork = component.name === spec.network?.cni.kind
@@ -35,14 +35,14 @@ export function planComponents(context: ClusterContext, draft: PlanDraft): void 
         kubernetesVersion: kubernetesVersionOf(context),
       },
       after: [...initIds(draft), ...component.waitsFor.map((name) => `apply-component/${name}`)],
-      impact: observed !== undefined || (grantsAccess && facts.kubernetes !== undefined) ? 'live' : 'nothing',
+      impact: observed !== undefined || (grantsAccess && apiResponds(facts)) ? 'live' : 'nothing',
       summary: grantsAccess
         ? describeAdmins(spec)
         : `${component.name} ${version(component)} ${observed === undefined ? 'installed' : updated}${isNetwork ? describeValues(spec.network?.cni.values) : ''}`,
     })
   }
   const desired = new Set(components.map(({ name }) => name))
-  for (const name of Object.keys(facts.kubernetes?.components ?? {}).sort())
+  for (const name of Object.keys(clusterOr(facts, 'as-new')?.components ?? {}).sort())
     if (!desired.has(name))
       draft.add({
         id: `remove-component/${name}`,
@@ -59,14 +59,14 @@ export function planComponents(context: ClusterContext, draft: PlanDraft): void 
 
 /** The version that charts are rendered for. An imported cluster gets no component before it has been inspected. */
 export function kubernetesVersionOf({ spec, facts }: ClusterContext): string {
-  const version = (spec.kubernetes ?? facts.kubernetes)?.version
+  const version = (spec.kubernetes ?? clusterOr(facts, 'last-seen'))?.version
   if (version === undefined) throw new Error(`the Kubernetes version of ${spec.name} is unknown`)
   return version
 }
 
 /** Upgrading Slipway must not by itself restart anything, so a fix waits for the component's next change. */
 function keptComponent({ blueprint, facts }: ClusterContext, current: Component): EarlierComponent | undefined {
-  const observed = getOwn(facts.kubernetes?.components ?? {}, current.name)
+  const observed = getOwn(clusterOr(facts, 'as-new')?.components ?? {}, current.name)
   if (observed === digest(current)) return undefined
   return blueprint.earlierComponents?.find(({ component }) => digest(component) === observed)
 }

@@ -8,7 +8,15 @@ import { infrastructures, providerOf } from '../providers/index.ts'
 import type { BuiltSpec, Machine } from '../spec/cluster-spec.ts'
 import type { LeavingMachine, MachineView, PlanContext } from '../planning/context.ts'
 import { isInAnotherCluster, isInNoCluster } from '../model/membership.ts'
-import { wasCreated } from '../model/facts/observations.ts'
+import {
+  apiResponds,
+  clusterOr,
+  hostOutage,
+  type ObservedHost,
+  observeHost,
+  wasCreated,
+} from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 export function createPlanContext(spec: BuiltSpec, blueprint: Blueprint, facts: Facts): PlanContext {
   const machines = spec.machines.map((machine) => createView(spec, facts, machine))
@@ -22,7 +30,7 @@ export function createPlanContext(spec: BuiltSpec, blueprint: Blueprint, facts: 
     firstControlPlane: machines.find(({ machine }) => machine.role === 'control-plane'),
     leaving,
     deferredRemovals: [],
-    unmanagedNodes: Object.keys(facts.kubernetes?.nodes ?? {})
+    unmanagedNodes: Object.keys(observedNodes(facts))
       .filter((name) => !known.has(name))
       .sort(),
   }
@@ -33,28 +41,34 @@ export function deferRemovals(context: PlanContext): PlanContext {
   return { ...context, leaving: [], deferredRemovals: [...new Set(context.leaving.map(({ name }) => name))] }
 }
 
+/** Without the API no machine has a Node. Rules then go by `isApiUnreachable` and `wasMember`. */
+function observedNodes(facts: Facts): Readonly<Record<string, NodeFacts>> {
+  return clusterOr(facts, 'as-new')?.nodes ?? {}
+}
+
 function createView(spec: BuiltSpec, facts: Facts, machine: Machine): MachineView {
   const provider = providerOf(machine)
   const access = provider.access(spec, machine)
   const presence = provider.presence(facts, machine)
-  const node = getOwn(facts.kubernetes?.nodes ?? {}, machine.name)
-  const host = presence === 'missing' ? undefined : getOwn(facts.machines, machine.name)?.host
-  const wiped = isWiped(host, node)
+  const node = getOwn(observedNodes(facts), machine.name)
+  const host: ObservedHost = presence === 'missing' ? { state: 'absent' } : observeHost(facts, machine.name)
+  const wiped = isWiped(ifPresent(host), node)
   // The facts leave a machine out if neither its provider nor its host responded.
-  const isOff = host === undefined ? presence === 'unobserved' && node?.ready !== true : !host.reachable
+  const isOff =
+    hostOutage(host) !== undefined || (host.state !== 'present' && presence === 'unobserved' && node?.ready !== true)
   return {
     machine,
     mark: ownerMark(spec, machine.name),
     target: access.target,
     access,
     presence,
-    ...optional('host', wiped ? withoutRecipe(host) : host),
+    host: wiped ? withoutRecipe(host) : host,
     ...optional('node', node),
     rebuilt: wiped || (node !== undefined && (presence === 'missing' || node.leaving === true)),
     skipped: machine.optional && isOff,
     unverified:
-      facts.kubernetes === undefined &&
-      host === undefined &&
+      !apiResponds(facts) &&
+      host.state === 'absent' &&
       infrastructures.some((one) => one.instanceState(facts, machine.name) === 'running'),
   }
 }
@@ -64,19 +78,19 @@ function createView(spec: BuiltSpec, facts: Facts, machine: Machine): MachineVie
  * join was interrupted has no credentials yet either, but it resumes the join.
  */
 function isWiped(host: HostFacts | undefined, node: NodeFacts | undefined): boolean {
-  return host?.reachable === true && isInNoCluster(host) && host.joining !== true && node?.ready === false
+  return host !== undefined && isInNoCluster(host) && host.joining !== true && node?.ready === false
 }
 
 /** A reset may have removed packages too, so the recorded recipe digest cannot be trusted. */
-function withoutRecipe(host: HostFacts | undefined): HostFacts | undefined {
-  if (host === undefined) return undefined
-  const { recipeDigest: _, ...others } = host
-  return others
+function withoutRecipe(host: ObservedHost): ObservedHost {
+  if (host.state !== 'present') return host
+  const { recipeDigest: _, ...value } = host.value
+  return { state: 'present', value }
 }
 
 function leavingMachines(spec: BuiltSpec, facts: Facts): readonly LeavingMachine[] {
   const desired = new Set(spec.machines.map(({ name }) => name))
-  const nodes = facts.kubernetes?.nodes ?? {}
+  const nodes = observedNodes(facts)
   const instances = infrastructures.flatMap((one) => one.removedInstances(spec, facts))
   const managed = Object.keys(nodes).filter((name) => isManagedNode(name, facts))
   const names = new Set([...managed, ...instances.map(({ name }) => name), ...joinedHosts(facts)])
@@ -98,11 +112,9 @@ function leavingMachines(spec: BuiltSpec, facts: Facts): readonly LeavingMachine
 }
 
 /** True if the Node has the owner marker, or an earlier spec had the machine and its host is not in another cluster. */
-function isManagedNode(name: string, { kubernetes, machines }: Facts): boolean {
-  const former = getOwn(machines, name)
-  return (
-    getOwn(kubernetes?.nodes ?? {}, name)?.ours === true || (former !== undefined && !isInAnotherCluster(former.host))
-  )
+function isManagedNode(name: string, facts: Facts): boolean {
+  const former = getOwn(facts.machines, name)
+  return getOwn(observedNodes(facts), name)?.ours === true || (former !== undefined && !isInAnotherCluster(former.host))
 }
 
 /** Includes hosts whose join was interrupted or whose Node was deleted, because they may still be etcd members. */

@@ -9,6 +9,8 @@ import type { MachineView, PlanContext } from '../planning/context.ts'
 import { PlanDraft } from '../planning/draft.ts'
 import { planDestroyInstance } from './removal.ts'
 import { isInAnotherCluster, isInThisCluster } from '../model/membership.ts'
+import { hostOutage, observeCluster } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /**
  * Plans `lifecycle: destroy`: resets existing hosts (workers first), removes the deploy key, and destroys the instances
@@ -59,8 +61,9 @@ export function planDestruction(context: PlanContext): {
 
 /** True for an existing host that has Slipway's files, or that could not be inspected. */
 function needsReset({ presence, host, skipped }: MachineView): boolean {
-  if (presence !== 'preexisting' || skipped || isInAnotherCluster(host)) return false
-  return host?.reachable === false || isInThisCluster(host) || host?.recipeDigest !== undefined
+  if (presence !== 'preexisting' || skipped || isInAnotherCluster(ifPresent(host))) return false
+  if (host.state !== 'present') return hostOutage(host) !== undefined
+  return isInThisCluster(host.value) || host.value.recipeDigest !== undefined
 }
 
 /** The cluster must be observed first. Otherwise resources would be left behind unnoticed. */
@@ -77,7 +80,7 @@ function preflightDestroy(context: PlanContext): readonly ProblemFields[] {
 }
 
 function clusterLoss(context: PlanContext): Destruction {
-  const nodes = Object.keys(context.facts.kubernetes?.nodes ?? {}).length
+  const nodes = Object.keys(ifPresent(observeCluster(context.facts))?.nodes ?? {}).length
   const size = nodes === 0 ? 'API unreachable at the last refresh' : `${nodes} ${nodes === 1 ? 'node' : 'nodes'}`
   return {
     kind: 'cluster',

@@ -1,11 +1,12 @@
 import { listNames } from '../base/name-list.ts'
 import { hasRole, type PlannedStep } from '../model/step.ts'
 import type { PlanContext } from '../planning/context.ts'
+import { clusterOr } from '../model/facts/observations.ts'
 
 /** Names the PodDisruptionBudgets that currently allow no eviction from a node that the plan drains. */
 export function blockedDrainNotes({ facts }: PlanContext, steps: readonly PlannedStep[]): readonly string[] {
   const drained = new Set(steps.filter(({ step }) => hasRole(step.kind, 'drain')).map(({ machine }) => machine))
-  const blocking = (facts.kubernetes?.blockingBudgets ?? []).flatMap(({ name, nodes }) => {
+  const blocking = (clusterOr(facts, 'last-seen')?.blockingBudgets ?? []).flatMap(({ name, nodes }) => {
     const blocked = nodes.filter((node) => drained.has(node))
     return blocked.length === 0 ? [] : [`\`${name}\` (${listNames(blocked, 3)})`]
   })

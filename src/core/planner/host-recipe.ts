@@ -6,6 +6,7 @@ import { needsUpgrade } from '../planning/needs-upgrade.ts'
 import { listNames } from '../base/name-list.ts'
 import { isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import { hasJoined } from '../model/membership.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /** The recipe that a machine should have after this plan, and how it differs from the one that its host reports. */
 export interface RecipeChoice extends EarlierRecipe {
@@ -30,7 +31,7 @@ export function chooseRecipe(context: PlanContext, view: MachineView): RecipeCho
   const recipe = getOwn(context.blueprint.recipes, view.machine.name)
   if (recipe === undefined) return undefined
   const current: EarlierRecipe = { recipe, pendingFixes: [] }
-  const observed = view.host?.recipeDigest
+  const observed = ifPresent(view.host)?.recipeDigest
   if (hasOutdatedEgress(recipe, view)) return { ...current, change: 'full' }
   if (observed === recipeDigest(recipe)) return { ...current, change: 'none' }
   if (observed === undefined) return { ...current, change: 'full' }
@@ -50,13 +51,13 @@ export function chooseRecipe(context: PlanContext, view: MachineView): RecipeCho
 
 /** The digest of a recipe covers only the names of its connections, so the runner compares their values. */
 export function hasOutdatedEgress({ egress }: HostRecipe, { host }: MachineView): boolean {
-  return egress !== undefined && host?.egressOutdated === true
+  return egress !== undefined && ifPresent(host)?.egressOutdated === true
 }
 
 /** True if the kubelet may start with swap, or under another name, after the next boot. */
 function failsAtReboot({ machine, host }: MachineView): boolean {
-  const isRenamed = machine.kind !== 'vm' && (host?.cloudInitName ?? machine.name) !== machine.name
-  return host?.swap === true || isRenamed
+  const isRenamed = machine.kind !== 'vm' && (ifPresent(host)?.cloudInitName ?? machine.name) !== machine.name
+  return ifPresent(host)?.swap === true || isRenamed
 }
 
 /** True if the recipes are the same, apart from new files that restart nothing. */
@@ -68,7 +69,7 @@ function addsOnlyFiles(recipe: HostRecipe, before: HostRecipe): boolean {
 
 /** Digests that the runner must also accept on a node whose host could not be inspected for this plan. */
 export function acceptableDigests(context: PlanContext, view: MachineView): readonly string[] {
-  if (!isMember(view) || view.host?.reachable === true || needsUpgrade(context, view)) return []
+  if (!isMember(view) || view.host.state === 'present' || needsUpgrade(context, view)) return []
   return context.blueprint.earlierRecipes(view.machine.name).map(({ recipe }) => recipeDigest(recipe))
 }
 
@@ -86,7 +87,7 @@ export function pendingFixNotes(context: PlanContext): readonly string[] {
 
 /** True for a node, and for a joined host whose Node could not be read. */
 function runsKubernetes(view: MachineView): boolean {
-  return isMember(view) || (!view.rebuilt && hasJoined(view.host))
+  return isMember(view) || (!view.rebuilt && hasJoined(ifPresent(view.host)))
 }
 
 function isAdditive(recipe: HostRecipe, observed: string): boolean {

@@ -7,6 +7,7 @@ import { planAwaitHost } from '../planning/await-host.ts'
 import { isMember, isApiUnreachable, type MachineView, type PlanContext } from '../planning/context.ts'
 import { isNewHost } from './hosts/new-hosts.ts'
 import { hasJoined } from '../model/membership.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /** Applies the recipe to each host that differs from it. Nodes that need an upgrade are prepared during the upgrade. */
 export function planHosts(context: PlanContext, draft: PlanDraft): void {
@@ -14,7 +15,7 @@ export function planHosts(context: PlanContext, draft: PlanDraft): void {
     (view) => !view.skipped && !needsUpgrade(context, view) && !isUnobservedMember(context, view),
   )
   const unprepared = views.filter((view) => (chooseRecipe(context, view)?.change ?? 'none') !== 'none')
-  for (const view of unprepared) if (view.host?.reachable !== true) planAwaitHost(draft, view)
+  for (const view of unprepared) if (view.host.state !== 'present') planAwaitHost(draft, view)
   const removals = draft.ids('remove-node')
   let restart = draft.steps.findLast(({ impact }) => impact === 'restart')?.id
   for (const view of unprepared) {
@@ -27,13 +28,13 @@ export function planHosts(context: PlanContext, draft: PlanDraft): void {
 
 /** True for a joined host while the API is unreachable: its version is unknown, and a restart may be unsafe. */
 export function isUnobservedMember(context: PlanContext, { host }: MachineView): boolean {
-  return isApiUnreachable(context) && hasJoined(host)
+  return isApiUnreachable(context) && hasJoined(ifPresent(host))
 }
 
 /** The facts do not cover a new host that was unreachable. `await-host` inspects it, before any host is prepared. */
 function pendingInspections({ machines }: PlanContext): readonly StepId[] {
   return machines
-    .filter((view) => isNewHost(view) && view.host?.reachable !== true)
+    .filter((view) => isNewHost(view) && view.host.state !== 'present')
     .map(({ machine }): StepId => `await-host/${machine.name}`)
 }
 
@@ -74,7 +75,9 @@ export function planHostPreparation(
 function describePreparation(context: PlanContext, view: MachineView, { recipe, change }: RecipeChoice): string {
   if (isMember(view) && change === 'additive') return 'host setting added: nothing restarts'
   const isOnlyEgress =
-    hasOutdatedEgress(recipe, view) && view.host?.recipeDigest === recipeDigest(recipe) && !needsUpgrade(context, view)
+    hasOutdatedEgress(recipe, view) &&
+    ifPresent(view.host)?.recipeDigest === recipeDigest(recipe) &&
+    !needsUpgrade(context, view)
   return isOnlyEgress && isMember(view)
     ? `a registry login, CA or proxy changed on the runner: ${recipe.runtime.kind} restarts`
     : distributionOf(context.spec).describePreparation(context, view)

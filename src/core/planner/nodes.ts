@@ -2,11 +2,13 @@ import { distributionOf, environmentOf } from '../distributions/index.ts'
 import { kindsWithRole, type StepId } from '../model/step.ts'
 import { isClusterLost, isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
+import { apiResponds } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /** Creates the cluster on the first control plane, if there is none yet. */
 export function planInit(context: PlanContext, draft: PlanDraft): void {
   const { spec, facts, firstControlPlane: view } = context
-  if (facts.kubernetes !== undefined || view === undefined) return
+  if (apiResponds(facts) || view === undefined) return
   const lost = isClusterLost(context)
   const fields = { ...membershipFields(context, view), ...(lost ? { anew: true as const } : {}) }
   const step = distributionOf(spec).initStep(context, view, fields)
@@ -76,7 +78,7 @@ function membershipFields({ spec: { name, kubernetes, endpoint } }: PlanContext,
  */
 function controlPlanePreparations({ machines }: PlanContext): readonly StepId[] {
   return machines
-    .filter((view) => isMember(view) && view.machine.role === 'control-plane' && view.host?.reachable === true)
+    .filter((view) => isMember(view) && view.machine.role === 'control-plane' && view.host.state === 'present')
     .map(({ machine }): StepId => `prepare-host/${machine.name}`)
 }
 
@@ -85,9 +87,9 @@ function controlPlanePreparations({ machines }: PlanContext): readonly StepId[] 
  * sole control plane is left as it is.
  */
 function canResumeJoin({ machines }: PlanContext, view: MachineView): boolean {
-  const isJoined = (other: MachineView): boolean => isMember(other) && other.host?.joining !== true
+  const isJoined = (other: MachineView): boolean => isMember(other) && ifPresent(other.host)?.joining !== true
   return (
-    view.host?.joining === true &&
+    ifPresent(view.host)?.joining === true &&
     machines.some((other) => other !== view && other.machine.role === 'control-plane' && isJoined(other))
   )
 }
@@ -101,7 +103,7 @@ export function planAwaitCluster({ spec, facts, machines }: PlanContext, draft: 
     machines.length > 1 &&
     draft.ids(...kindsWithRole('join'), 'drain-node', 'uncordon-node').length > 0
   const nodes = machines.some(({ machine }) => machine.optional) ? 'every node that is not optional' : 'every node'
-  const dns = spreadsDns && facts.kubernetes !== undefined ? '; a CoreDNS pod moves if both share a node' : ''
+  const dns = spreadsDns && apiResponds(facts) ? '; a CoreDNS pod moves if both share a node' : ''
   draft.add({
     id: `await-cluster/${spec.name}`,
     step: {

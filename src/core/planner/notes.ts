@@ -15,7 +15,7 @@ import { hostNameNotes } from './hosts/names.ts'
 import { platformNotes } from './hosts/platform.ts'
 import { CONTROL_PLANE_TAINT } from '../derived/scheduling.ts'
 import { retentionNotes } from './volumes.ts'
-import { apiOutage, describeLastSeen } from '../model/facts/observations.ts'
+import { apiOutage, clusterOr, describeLastSeen, hostOutage } from '../model/facts/observations.ts'
 
 /** Warnings that accompany the steps. A note has no final period. */
 export function planNotes(context: PlanContext): readonly string[] {
@@ -74,8 +74,8 @@ function readOnlyPortNotes({ spec }: PlanContext): readonly string[] {
 /** With IPVS, pods have the cache's own address in their resolv.conf. */
 function dnsCacheRemovalNotes({ spec, facts }: PlanContext): readonly string[] {
   const isRemoved =
-    spec.kubernetes.nodeLocalDns !== true && facts.kubernetes?.components['node-local-dns'] !== undefined
-  if (!isRemoved || facts.kubernetes?.made?.proxyMode !== 'ipvs') return []
+    spec.kubernetes.nodeLocalDns !== true && clusterOr(facts, 'last-seen')?.components['node-local-dns'] !== undefined
+  if (!isRemoved || clusterOr(facts, 'last-seen')?.made?.proxyMode !== 'ipvs') return []
   return [`Running pods resolve names through ${NODE_LOCAL_DNS}, which this plan removes. Restart them after the run`]
 }
 
@@ -115,20 +115,20 @@ function unreachableApiNotes(context: PlanContext): readonly string[] {
 function unreachableHostNotes({ machines }: PlanContext): readonly string[] {
   const list = (views: readonly MachineView[]): string =>
     listNames(views.map(({ machine }) => `${machine.name} (${machine.address})`))
-  const refusing = machines.filter(({ host }) => host?.loginRefused === true)
+  const refusing = machines.filter(({ host }) => hostOutage(host)?.loginRefused === true)
   const silent = machines.filter(
     (view) =>
       view.presence === 'preexisting' &&
       !view.skipped &&
       !isMember(view) &&
-      view.host?.reachable === false &&
-      view.host.sudoProblem === undefined &&
+      hostOutage(view.host) !== undefined &&
+      hostOutage(view.host)?.sudoProblem === undefined &&
       !refusing.includes(view),
   )
   return [
-    ...machines.flatMap(({ host }) =>
-      host?.sudoProblem === undefined ? [] : [`${host.sudoProblem.what}. \`slipway doctor\` prints the remedy`],
-    ),
+    ...machines
+      .flatMap(({ host }) => hostOutage(host)?.sudoProblem ?? [])
+      .map(({ what }) => `${what}. \`slipway doctor\` prints the remedy`),
     ...(refusing.length === 0
       ? []
       : [

@@ -11,6 +11,8 @@ import { createPlanContext } from './create-context.ts'
 import { blockedDrainNotes } from './disruption-budgets.ts'
 import { machineImpacts } from './impacts.ts'
 import { planDrain, planUncordon } from './upgrade.ts'
+import { observeCluster } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /** What a probe of the host found. */
 export interface RebootProbe {
@@ -61,12 +63,14 @@ function rebootableNode({ spec, facts }: PlanContext, view: MachineView): NodeFa
   const unsafe = (reason: string, remedy: string): Problem =>
     new Problem({ code: 'reboot.unsafe', what: `cannot reboot ${machine.name}: ${reason}`, remedy, retry: 'later' })
   const byHand = `To reboot it without any check, run \`slipway ssh ${machine.name} -- sudo reboot\`.`
-  if (facts.kubernetes === undefined)
+  const cluster = observeCluster(facts)
+  if (cluster.state !== 'present')
     throw unsafe('the Kubernetes API is unreachable, so it cannot be drained', `Run \`slipway doctor\`. ${byHand}`)
-  if (node === undefined || !isMember(view) || host?.joining === true)
+  if (node === undefined || !isMember(view) || ifPresent(host)?.joining === true)
     throw unsafe(`it is not a node of ${spec.name}`, byHand)
-  if (host?.upgrading !== undefined) throw unsafe('its Kubernetes upgrade is unfinished', 'Finish that run first.')
-  const nodes = Object.entries(facts.kubernetes.nodes)
+  if (ifPresent(host)?.upgrading !== undefined)
+    throw unsafe('its Kubernetes upgrade is unfinished', 'Finish that run first.')
+  const nodes = Object.entries(cluster.value.nodes)
   const drained = nodes.filter(
     ([name, other]) => name !== machine.name && other.drained === true && other.unschedulable,
   )
@@ -92,7 +96,9 @@ function rebootableNode({ spec, facts }: PlanContext, view: MachineView): NodeFa
 }
 
 function outageNotes({ facts }: PlanContext, { machine, node }: MachineView, draft: PlanDraft): readonly string[] {
-  const controlPlanes = Object.values(facts.kubernetes?.nodes ?? {}).filter(({ role }) => role === 'control-plane')
+  const controlPlanes = Object.values(ifPresent(observeCluster(facts))?.nodes ?? {}).filter(
+    ({ role }) => role === 'control-plane',
+  )
   const stopsApi = node?.role === 'control-plane' && controlPlanes.length === 1
   const isCordonedByUser = node?.unschedulable === true && node.drained !== true
   return [

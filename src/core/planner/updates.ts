@@ -4,6 +4,7 @@ import { listNames } from '../base/name-list.ts'
 import { isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import { isInThisCluster } from '../model/membership.ts'
 import { apiOutage } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 const MAX_LISTED_PACKAGES = 3
 
@@ -14,8 +15,8 @@ const MAX_LISTED_PACKAGES = 3
 export function needsOsUpdates({ spec }: PlanContext, view: MachineView): boolean {
   const { osPackages } = spec.upgrades
   const { host, skipped } = view
-  if (osPackages === undefined || skipped || (isMember(view) && host?.reachable !== true)) return false
-  const observed = host?.updates
+  if (osPackages === undefined || skipped || (isMember(view) && host.state !== 'present')) return false
+  const observed = ifPresent(host)?.updates
   if (observed?.which !== osPackages || observed.packages.length > 0) return true
   // Without the security archive the step would fail, after the node was drained.
   return observed.restart === true && observed.unknown !== true
@@ -28,7 +29,7 @@ export function needsOsUpdates({ spec }: PlanContext, view: MachineView): boolea
 export function planInitialUpdates(context: PlanContext, draft: PlanDraft): void {
   if (apiOutage(context.facts) !== undefined) return
   for (const view of context.machines) {
-    const isNew = !isMember(view) && !isInThisCluster(view.host)
+    const isNew = !isMember(view) && !isInThisCluster(ifPresent(view.host))
     if (isNew && needsOsUpdates(context, view)) planOsUpdates(context, draft, view, [])
   }
 }
@@ -46,7 +47,9 @@ export function updatesOffNotes({ spec, facts, machines }: PlanContext): readonl
 
 /** Lists the machines whose pending updates could not be read. */
 export function unknownUpdateNotes({ spec, machines }: PlanContext): readonly string[] {
-  const names = machines.filter(({ host }) => host?.updates?.unknown === true).map(({ machine }) => machine.name)
+  const names = machines
+    .filter(({ host }) => ifPresent(host)?.updates?.unknown === true)
+    .map(({ machine }) => machine.name)
   if (spec.upgrades.osPackages === undefined || names.length === 0) return []
   return [
     `Cannot list pending updates on ${listNames(names)}, so security fixes may be missing. Check the warnings and errors of \`apt-get update\` and \`apt-get --simulate upgrade\` there`,
@@ -86,7 +89,7 @@ export function planOsUpdates(
 /** The result must read well after "drained for". */
 function describeUpdates(which: 'security' | 'all', { host }: MachineView): string {
   const kind = which === 'security' ? 'security updates' : 'updates'
-  const observed = host?.updates
+  const observed = ifPresent(host)?.updates
   if (observed?.which !== which) return `pending ${kind}, if any`
   const { packages } = observed
   if (packages.length === 0) return 'a reboot required by installed updates'

@@ -10,6 +10,8 @@ import type { PlanDraft } from '../planning/draft.ts'
 import { planHostPreparation } from './host.ts'
 import { controlPlaneVersion, needsUpgrade } from '../planning/needs-upgrade.ts'
 import { needsOsUpdates, planOsUpdates } from './updates.ts'
+import { hostOutage } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /**
  * Plans rolling maintenance: Kubernetes upgrades, OS updates, GPU drivers and resizes. Each is reason enough to drain a
@@ -31,7 +33,7 @@ export function planUpgrades(context: PlanContext, draft: PlanDraft): void {
       (isMember(view) && (needsOsUpdates(context, view) || needsGpuDriver(view))),
   )
   const upgrade = (view: MachineView, after: readonly StepId[], isFirst: boolean): readonly StepId[] => {
-    if (view.host?.reachable === false) planAwaitHost(draft, view)
+    if (hostOutage(view.host) !== undefined) planAwaitHost(draft, view)
     return distributionOf(spec).planUpgrade(context, draft, view, { after, isFirst })
   }
   let previous: readonly StepId[] = [
@@ -64,7 +66,7 @@ function isUpgradedControlPlane({ spec, facts }: PlanContext, view: MachineView)
   return (
     isMember(view) &&
     view.machine.role === 'control-plane' &&
-    view.host?.upgrading === undefined &&
+    ifPresent(view.host)?.upgrading === undefined &&
     bareVersion(controlPlaneVersion(facts, view)) === spec.kubernetes.version
   )
 }

@@ -6,10 +6,12 @@ import { desiredRetention, weakenings } from '../model/retention.ts'
 import type { ClusterContext, PlanContext } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { initIds } from './nodes.ts'
+import { clusterOr, observeCluster } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 export function planVolumeRetention({ spec, facts }: ClusterContext, draft: PlanDraft): void {
   const desired = desiredRetention(spec)
-  const current = facts.kubernetes?.volumes?.retention
+  const current = clusterOr(facts, 'as-new')?.volumes?.retention
   if (canonical(desired ?? null) === canonical(current ?? null)) return
   const weakens = weakenings(current, desired).length > 0
   draft.add({
@@ -31,7 +33,7 @@ export function retentionLosses(
   { spec, facts, leaving = [] }: ClusterContext & Partial<Pick<PlanContext, 'leaving'>>,
   draft: PlanDraft,
 ): readonly Destruction[] {
-  const { retention: current, retainedByNode = {} } = facts.kubernetes?.volumes ?? {}
+  const { retention: current, retainedByNode = {} } = clusterOr(facts, 'as-new')?.volumes ?? {}
   const desired = desiredRetention(spec)
   const weaker = draft.ids('set-volume-retention').length === 0 ? [] : weakenings(current, desired)
   const settings: Destruction = {
@@ -57,7 +59,7 @@ export function retentionLosses(
 
 /** Asks for a decision in every plan of a running cluster that has volumes, or a storage class from its spec. */
 export function retentionNotes({ spec, facts, blueprint }: ClusterContext): readonly string[] {
-  const { kubernetes } = facts
+  const kubernetes = ifPresent(observeCluster(facts))
   if (spec.storage !== undefined || kubernetes === undefined || kubernetes.volumes?.retention !== undefined) return []
   if (kubernetes.volumes === undefined && classesOf(blueprint.components).length === 0) return []
   return [

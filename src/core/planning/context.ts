@@ -1,18 +1,19 @@
 import { getOwn } from '../base/records.ts'
 import type { Blueprint } from '../model/blueprint.ts'
-import type { Facts, HostFacts, NodeFacts } from '../model/facts.ts'
+import type { NodeFacts } from '../model/facts.ts'
 import type { Destruction } from '../model/plan.ts'
 import type { Step, StepFields } from '../model/step.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 import type { ClusterSpec, BuiltSpec, Kubernetes, Machine } from '../spec/cluster-spec.ts'
 import { isInNoCluster } from '../model/membership.ts'
-import { apiOutage } from '../model/facts/observations.ts'
+import { apiOutage, type ObservedHost, type PlanFacts } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /** The planner's input: the desired cluster, what the templates derive from it, and the observed state. */
 export interface ClusterContext<Spec extends ClusterSpec = ClusterSpec> {
   readonly spec: Spec
   readonly blueprint: Blueprint
-  readonly facts: Facts
+  readonly facts: PlanFacts
 }
 
 /** The input for a cluster whose machines Slipway manages. */
@@ -49,7 +50,7 @@ export interface MachineView<M extends Machine = Machine> {
   /** `target`, and what its provider needs to wait for the machine. */
   readonly access: StepFields['await-host']
   readonly presence: Presence
-  readonly host?: HostFacts
+  readonly host: ObservedHost
   readonly node?: NodeFacts
   /** Its Node is stale: the Node is removed and the machine joins again. */
   readonly rebuilt: boolean
@@ -86,15 +87,15 @@ export function isMember(view: MachineView): boolean {
 
 /** True if the node can take pods now or soon. A reachable host that is not Ready is starting, or is being repaired. */
 export function isResponsive({ node, host }: MachineView): boolean {
-  return node?.ready === true || host?.reachable === true
+  return node?.ready === true || host.state === 'present'
 }
 
 /** True unless the machine is known to be missing, or its host is known to be in no cluster. */
 export function mayBeInCluster(
-  facts: Facts,
+  facts: PlanFacts,
   { machine, host, presence }: Pick<MachineView, 'machine' | 'host' | 'presence'>,
 ): boolean {
-  if (host?.reachable === true) return !isInNoCluster(host)
+  if (host.state === 'present') return !isInNoCluster(host.value)
   return presence !== 'missing' || getOwn(facts.machines, machine.name) === undefined
 }
 
@@ -111,7 +112,7 @@ export function isApiUnreachable(context: PlanContext): boolean {
 /** True if the machine was a node when the API last responded, and nothing suggests that it has stopped being one. */
 export function wasMember({ facts }: PlanContext, view: MachineView): boolean {
   const node = getOwn(apiOutage(facts)?.lastSeen?.kubernetes.nodes ?? {}, view.machine.name)
-  return node !== undefined && mayBeInCluster(facts, view) && view.host?.joining !== true
+  return node !== undefined && mayBeInCluster(facts, view) && ifPresent(view.host)?.joining !== true
 }
 
 /**
@@ -120,5 +121,5 @@ export function wasMember({ facts }: PlanContext, view: MachineView): boolean {
  */
 export function isRepairOnly(context: PlanContext): boolean {
   const first = context.firstControlPlane
-  return first !== undefined && wasMember(context, first) && first.host?.upgrading === undefined
+  return first !== undefined && wasMember(context, first) && ifPresent(first.host)?.upgrading === undefined
 }

@@ -1,5 +1,7 @@
 import { bareVersion } from '../catalog/kubernetes-version.ts'
 import { isMember, type MachineView, type PlanContext } from './context.ts'
+import { observeCluster } from '../model/facts/observations.ts'
+import { ifPresent } from '../base/observed.ts'
 
 /** True if the node's version differs from the spec or an upgrade was interrupted. */
 export function needsUpgrade({ spec, facts }: PlanContext, view: MachineView): boolean {
@@ -10,10 +12,10 @@ export function needsUpgrade({ spec, facts }: PlanContext, view: MachineView): b
     node.kubeletVersion,
     ...(machine.role === 'control-plane' ? [controlPlaneVersion(facts, view)] : []),
   ]
-  return host?.upgrading !== undefined || versions.some((version) => bareVersion(version) !== desired)
+  return ifPresent(host)?.upgrading !== undefined || versions.some((version) => bareVersion(version) !== desired)
 }
 
 /** The oldest version among a control plane's API server, scheduler and controller manager. */
 export function controlPlaneVersion(facts: PlanContext['facts'], { node }: MachineView): string {
-  return node?.controlPlaneVersion ?? facts.kubernetes?.version ?? ''
+  return node?.controlPlaneVersion ?? ifPresent(observeCluster(facts))?.version ?? ''
 }

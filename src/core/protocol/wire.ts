@@ -353,6 +353,7 @@ const CurrentFacts = z.strictObject({
       host: z
         .strictObject({
           reachable: z.boolean(),
+          lastSeenAt: InstantText.optional(),
           loginRefused: z.literal(true).optional(),
           sudoProblem: HostProblem.optional(),
           requirements: z.strictObject({ digest: Hex64, unmet: z.array(HostProblem).max(50) }).optional(),

@@ -1,4 +1,3 @@
-import type { Facts } from '../model/facts.ts'
 import type { ProblemFields } from '../base/problem.ts'
 import type { Step, StepFields, StepId } from '../model/step.ts'
 import type { Instance, LeavingMachine, MachineView, PlanContext, Presence } from '../planning/context.ts'
@@ -6,6 +5,7 @@ import type { PlanDraft } from '../planning/draft.ts'
 import type { BuiltSpec, Machine } from '../spec/cluster-spec.ts'
 import type { ProviderSpec } from './provider-spec.ts'
 import type { Denial, RunnerPolicy } from '../model/runner-policy.ts'
+import type { PlanFacts } from '../model/facts/observations.ts'
 
 /**
  * Where machines come from. A provider delivers machines that accept SSH; everything after that is the planner's and the
@@ -20,7 +20,7 @@ export interface Provider<M extends Machine = Machine> {
   nodeNetwork(machine: M): string
   /** What the provider's machines have, and need, inside the operating system. */
   readonly guest: { readonly cloudInit: boolean; readonly packages: readonly string[] }
-  presence(facts: Facts, machine: M): Presence
+  presence(facts: PlanFacts, machine: M): Presence
   /** What identifies the machine apart from its name, for messages: `id 401`. */
   describeIdentity(machine: M): string
   /** True if a machine that left the spec is this machine under another name. */
@@ -42,11 +42,11 @@ export interface Provider<M extends Machine = Machine> {
  */
 export interface Infrastructure {
   /** State of the instance that was observed under a machine's name. `foreign`: it lacks this cluster's owner marker. */
-  instanceState(facts: Facts, machine: string): 'running' | 'stopped' | 'foreign' | undefined
+  instanceState(facts: PlanFacts, machine: string): 'running' | 'stopped' | 'foreign' | undefined
   /** Instances with this cluster's owner marker. */
   ownedInstances(context: PlanContext): readonly Instance[]
   /** Owned instances whose machine is no longer in the spec. */
-  removedInstances(spec: BuiltSpec, facts: Facts): readonly Instance[]
+  removedInstances(spec: BuiltSpec, facts: PlanFacts): readonly Instance[]
   /** Preflight errors for one machine, of any provider. */
   checkMachine(context: PlanContext, view: MachineView): readonly ProblemFields[]
   /** Preflight errors that concern several machines. */
@@ -56,9 +56,9 @@ export interface Infrastructure {
   /** Creates and starts instances, and plans every change that needs no drain. */
   plan(context: PlanContext, draft: PlanDraft): void
   /** One phrase for each outage that hides instances of the cluster, such as `pve3 is offline`. */
-  outages(facts: Facts): readonly string[]
+  outages(facts: PlanFacts): readonly string[]
   /** Notes for the plan: one sentence each, without a final period. */
   notes(context: PlanContext): readonly string[]
   /** The provider's resources that a step uses and `runner.yaml` does not allow. */
-  denials(step: Step, facts: Facts, allow: RunnerPolicy['allow']): readonly Denial[]
+  denials(step: Step, facts: PlanFacts, allow: RunnerPolicy['allow']): readonly Denial[]
 }

@@ -5,6 +5,7 @@ import { expiredControlPlanes } from '../planner/certificates.ts'
 import { isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import { listNames } from '../base/name-list.ts'
 import { needsUpgrade } from '../planning/needs-upgrade.ts'
+import { observeCluster } from '../model/facts/observations.ts'
 
 /**
  * Why no node may be taken out of service while nobody watches, if there is a reason.
@@ -23,8 +24,9 @@ export function healthProblem(context: PlanContext, unfinished: string | undefin
 
 function unhealthyReasons(context: PlanContext, unfinished: string | undefined): readonly string[] {
   const { facts, machines, leaving, unmanagedNodes } = context
-  if (facts.kubernetes === undefined) return ['its API is unreachable']
-  const { nodes } = facts.kubernetes
+  const cluster = observeCluster(facts)
+  if (cluster.state !== 'present') return ['its API is unreachable']
+  const { nodes } = cluster.value
   const describe = (name: string, fault: string | undefined): readonly string[] =>
     fault === undefined ? [] : [`${name} ${fault}`]
   return [
@@ -39,8 +41,8 @@ function unhealthyReasons(context: PlanContext, unfinished: string | undefined):
 function machineFault(context: PlanContext, view: MachineView, unfinished: string | undefined): string | undefined {
   const { machine, host, node, skipped } = view
   if (skipped && machine.role === 'worker') return undefined
-  if (host?.reachable !== true) return 'is unreachable'
-  if (!isMember(view) || host.joining === true) return 'has not joined'
+  if (host.state !== 'present') return 'is unreachable'
+  if (!isMember(view) || host.value.joining === true) return 'has not joined'
   if (needsUpgrade(context, view)) return 'does not run the Kubernetes version of the applied spec'
   const mayBeCordoned = node?.drained === true ? machine.name === unfinished : machine.workstation === true
   return nodeFault(node) ?? (node?.unschedulable === true && !mayBeCordoned ? 'is cordoned' : undefined)

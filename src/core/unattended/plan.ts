@@ -13,6 +13,7 @@ import { needsOsUpdates, planOsUpdates } from '../planner/updates.ts'
 import { planDrain, planUncordon } from '../planner/upgrade.ts'
 import type { BuiltSpec } from '../spec/cluster-spec.ts'
 import { healthProblem } from './health.ts'
+import { apiResponds } from '../model/facts/observations.ts'
 
 interface Scope {
   /** The machines that this run has finished. */
@@ -68,7 +69,7 @@ export function planUnattended(
     destroys: [],
   })
   // Without the API, it is unknown whether anything is needed.
-  const blocker = isNeeded || facts.kubernetes === undefined ? healthProblem(context, unfinished) : undefined
+  const blocker = isNeeded || !apiResponds(facts) ? healthProblem(context, unfinished) : undefined
   return { plan, ...(blocker && { blocker }) }
 }
 

@@ -1,13 +1,14 @@
 import type { ProblemFields } from '../../base/problem.ts'
-import { getOwn } from '../../base/records.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import { checkImmutable } from '../../planning/preflight-problems.ts'
 import type { K3s } from '../../spec/cluster-spec.ts'
 import { K3S_BACKENDS } from './flannel.ts'
+import { observeHost } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 export function checkDatastore({ spec, facts }: PlanContext<K3s>): readonly ProblemFields[] {
   return spec.machines.flatMap(({ name }): readonly ProblemFields[] => {
-    const datastore = getOwn(facts.machines, name)?.host?.datastore
+    const datastore = ifPresent(observeHost(facts, name))?.datastore
     if (datastore === undefined || datastore === spec.kubernetes.datastore) return []
     return [
       {
@@ -24,7 +25,7 @@ export function checkDatastore({ spec, facts }: PlanContext<K3s>): readonly Prob
 export function checkImmutableSettings(context: PlanContext<K3s>): readonly ProblemFields[] {
   const { spec, machines } = context
   // Disabling encryption makes existing Secrets unreadable. Enabling it later makes each server generate its own key.
-  const observed = machines.find(({ host }) => host?.secretsEncryption !== undefined)?.host?.secretsEncryption
+  const [observed] = machines.flatMap(({ host }) => ifPresent(host)?.secretsEncryption ?? [])
   const desired = String(spec.kubernetes.secretsEncryption)
   return [
     ...checkImmutable(spec.name, 'kubernetes.secretsEncryption', observed?.toString(), desired),

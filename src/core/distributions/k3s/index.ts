@@ -86,7 +86,7 @@ function describePreparation(context: PlanContext, view: MachineView): string {
     const from = bareVersion(view.node?.kubeletVersion ?? '')
     return from === version ? `K3s ${version}: interrupted upgrade resumes` : `K3s ${from} → ${version}: it restarts`
   }
-  return view.host?.reachable === true
+  return view.host.state === 'present'
     ? 'host or K3s settings changed: K3s restarts if its own settings differ'
     : 'unreachable at the last refresh: host and K3s settings are checked, and K3s restarts if its own differ'
 }

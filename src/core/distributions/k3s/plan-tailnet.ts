@@ -6,6 +6,7 @@ import { listNames } from '../../base/name-list.ts'
 import { needsUpgrade } from '../../planning/needs-upgrade.ts'
 import { addressChanged } from '../../planning/preflight-problems.ts'
 import { isInTailnet, joinedTailnet, movedInTailnet } from './tailnet.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /** Long enough to outlast a holiday. */
 const KEY_EXPIRY_WARNING_DAYS = 30
@@ -15,7 +16,8 @@ export function planTailnet(context: PlanContext, draft: PlanDraft): void {
   for (const view of context.machines) {
     const { machine, target, mark, host } = view
     const tailnet = joinedTailnet(context.spec, machine)
-    if (tailnet === undefined || view.skipped || needsUpgrade(context, view) || host?.tailnet !== undefined) continue
+    if (tailnet === undefined || view.skipped || needsUpgrade(context, view) || ifPresent(host)?.tailnet !== undefined)
+      continue
     const { connection, interface: device, cidr } = tailnet
     draft.add({
       id: `join-tailnet/${machine.name}`,
@@ -38,15 +40,14 @@ export function checkNodeAddress(
   if (tailnet === undefined)
     return nodeAddress === machine.address ? [] : [addressChanged(machine.name, nodeAddress, machine.address)]
   if (!isInTailnet(nodeAddress, tailnet)) return [addressChanged(machine.name, nodeAddress, 'a tailnet address')]
-  return host?.tailnet === undefined || host.tailnet === nodeAddress
-    ? []
-    : [movedInTailnet(machine.name, nodeAddress, host.tailnet)]
+  const address = ifPresent(host)?.tailnet
+  return address === undefined || address === nodeAddress ? [] : [movedInTailnet(machine.name, nodeAddress, address)]
 }
 
 /** Machines that joined on the same day expire on the same day, which can take down all servers at once. */
 export function keyExpiryNotes({ facts, machines }: PlanContext): readonly string[] {
   const expiring = machines.flatMap(({ machine: { name }, host }) => {
-    const day = host?.tailnetUntil
+    const day = ifPresent(host)?.tailnetUntil
     return day === undefined || daysUntil(day, Date.parse(facts.takenAt)) > KEY_EXPIRY_WARNING_DAYS
       ? []
       : [{ name, day }]

@@ -4,6 +4,7 @@ import { isMember, type PlanContext } from '../../planning/context.ts'
 import { type Draft, problemAt } from '../../spec/draft.ts'
 import type { Kubeadm } from '../../spec/distributions/kubeadm.ts'
 import { isInThisCluster } from '../../model/membership.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 export const CONTAINERD_DIRECTORIES = { storageDir: '/var/lib/containerd', stateDir: '/run/containerd' } as const
 
@@ -51,10 +52,11 @@ export function checkContainerdDirectories({ spec, machines }: PlanContext<Kubea
   const { runtime } = spec.kubernetes
   if (runtime.kind !== 'containerd') return []
   return FIELDS.flatMap((field) => {
-    const nodes = machines.filter((view) => isMember(view) && isInThisCluster(view.host))
+    const nodes = machines.filter((view) => isMember(view) && isInThisCluster(ifPresent(view.host)))
     const changed = nodes.flatMap(({ machine, host }) => {
-      if (runtime[field] === undefined && host?.containerd?.inherited === true) return []
-      const observed = host?.containerd?.[field] ?? CONTAINERD_DIRECTORIES[field]
+      const directories = ifPresent(host)?.containerd
+      if (runtime[field] === undefined && directories?.inherited === true) return []
+      const observed = directories?.[field] ?? CONTAINERD_DIRECTORIES[field]
       return observed === (runtime[field] ?? CONTAINERD_DIRECTORIES[field]) ? [] : [{ name: machine.name, observed }]
     })
     return changed.slice(0, 1).map(({ name, observed }): ProblemFields => ({

@@ -2,6 +2,7 @@ import { containerdSeries, minorOf } from '../../catalog/catalog.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import type { Kubeadm } from '../../spec/cluster-spec.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /** Docker began to publish packages for Ubuntu 26.04 after containerd 2.2 was released. */
 const MISSING_ON_RESOLUTE = new Set(['1.6', '1.7', '2.0', '2.1'])
@@ -14,7 +15,8 @@ export function checkContainerdPackage({ spec, machines }: PlanContext<Kubeadm>)
   return machines.flatMap((view): readonly ProblemFields[] => {
     const { machine, host } = view
     const image = 'provider' in machine ? spec.providers[machine.provider]?.image.name : undefined
-    const system = host?.os === undefined ? image : `${host.os.id}-${host.os.version}`
+    const os = ifPresent(host)?.os
+    const system = os === undefined ? image : `${os.id}-${os.version}`
     if (system !== 'ubuntu-26.04' || isMember(view)) return []
     return [
       {

@@ -8,7 +8,7 @@ import { isMember, type MachineView, type PlanContext } from '../../planning/con
 import type { PlanDraft } from '../../planning/draft.ts'
 import { controlPlaneVersion } from '../../planning/needs-upgrade.ts'
 import type { BuiltSpec } from '../../spec/cluster-spec.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import { apiOutage, apiResponds, clusterOr, observeCluster } from '../../model/facts/observations.ts'
 
 /** The kubelet's gates are not among these, because they are part of the host recipe. */
 function desiredFlags({ kubernetes, network }: BuiltSpec): GateFlags {
@@ -27,15 +27,17 @@ export function changedPods(observed: GateFlags | undefined, desired: GateFlags)
 
 /** Gates are managed from the first spec that sets one until they have all been removed again. */
 function isManaged({ spec, facts }: PlanContext): boolean {
-  return facts.kubernetes?.featureGates !== undefined || Object.keys(desiredFlags(spec)).length > 0
+  return clusterOr(facts, 'as-new')?.featureGates !== undefined || Object.keys(desiredFlags(spec)).length > 0
 }
 
 /** Joins and upgrades write the stored gates into the manifests, so a change to those concerns every control plane. */
 function outdatedPods({ spec, facts }: PlanContext, view: MachineView): readonly string[] {
-  if (view.machine.role !== 'control-plane' || view.skipped || facts.kubernetes === undefined) return []
+  const cluster = observeCluster(facts)
+  if (view.machine.role !== 'control-plane' || view.skipped || cluster.state !== 'present') return []
   const desired = desiredFlags(spec)
-  const stored = changedPods(facts.kubernetes.featureGates?.stored, desired)
-  const running = isMember(view) && view.host?.reachable === true ? changedPods(view.host.featureGates, desired) : []
+  const stored = changedPods(cluster.value.featureGates?.stored, desired)
+  const running =
+    isMember(view) && view.host.state === 'present' ? changedPods(view.host.value.featureGates, desired) : []
   return STATIC_PODS.map(([, pod]) => pod).filter((pod) => stored.includes(pod) || running.includes(pod))
 }
 
@@ -61,7 +63,7 @@ export function planFeatureGates(context: PlanContext, draft: PlanDraft): void {
       uses: [`etcd:${spec.name}`],
     })
   }
-  const observed = facts.kubernetes?.featureGates
+  const observed = clusterOr(facts, 'as-new')?.featureGates
   const proxyChanges = observed?.stored.kubeProxy !== gates.kubeProxy
   if (observed !== undefined && observed.interrupted !== true && outdated.length === 0 && !proxyChanges) return
   const proxy = `, and kube-proxy restarts with ${gates.kubeProxy ?? 'no feature gates'}`
@@ -69,15 +71,15 @@ export function planFeatureGates(context: PlanContext, draft: PlanDraft): void {
     id: `store-feature-gates/${spec.name}`,
     step: { kind: 'store-feature-gates', cluster: spec.name, gates },
     after: draft.leaves,
-    impact: facts.kubernetes === undefined ? 'nothing' : 'live',
-    summary: `feature gates stored for joins and upgrades${proxyChanges && facts.kubernetes !== undefined ? proxy : ''}`,
+    impact: !apiResponds(facts) ? 'nothing' : 'live',
+    summary: `feature gates stored for joins and upgrades${proxyChanges && apiResponds(facts) ? proxy : ''}`,
   })
 }
 
 /** kubeadm upgrades with the stored gates, which are validated only for the version that they were written for. */
 export function checkGatesDuringUpgrade(context: PlanContext): readonly ProblemFields[] {
   const { spec, facts, machines } = context
-  const stored = facts.kubernetes?.featureGates?.stored ?? {}
+  const stored = clusterOr(facts, 'as-new')?.featureGates?.stored ?? {}
   const desired = desiredFlags(spec)
   const upgrades = machines.some(
     (view) =>

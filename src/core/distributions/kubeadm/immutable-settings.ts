@@ -3,6 +3,7 @@ import type { ProblemFields } from '../../base/problem.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import { checkImmutable } from '../../planning/preflight-problems.ts'
 import type { FeatureGates, Kubeadm } from '../../spec/cluster-spec.ts'
+import { clusterOr } from '../../model/facts/observations.ts'
 
 export function checkRuntime({ spec, machines }: PlanContext<Kubeadm>): readonly ProblemFields[] {
   const desired = spec.kubernetes.runtime.kind
@@ -16,13 +17,13 @@ export function checkRuntime({ spec, machines }: PlanContext<Kubeadm>): readonly
 export function checkNodeLocalDns({ spec, facts }: PlanContext<Kubeadm>): readonly ProblemFields[] {
   const { nodeLocalDns, proxyMode } = spec.kubernetes
   if (nodeLocalDns !== true) return []
-  return checkImmutable(spec.name, 'kubernetes.proxyMode', facts.kubernetes?.made?.proxyMode, proxyMode)
+  return checkImmutable(spec.name, 'kubernetes.proxyMode', clusterOr(facts, 'last-seen')?.made?.proxyMode, proxyMode)
 }
 
 /** One note for each changed setting that kubeadm reads only at cluster creation. Such a change is harmless. */
 export function ignoredSettingNotes({ spec, facts }: PlanContext<Kubeadm>): readonly string[] {
   const { kubernetes, endpoint, name } = spec
-  const { certSANs, proxyMode, maxPods, featureGates } = facts.kubernetes?.made ?? {}
+  const { certSANs, proxyMode, maxPods, featureGates } = clusterOr(facts, 'last-seen')?.made ?? {}
   const missing = certSANs === undefined ? [] : endpoint.certSANs.filter((san) => !certSANs.includes(san))
   const differing: readonly (readonly [field: string, observed: string])[] = [
     ...(missing.length === 0 ? [] : [['endpoint.certSANs', `without ${missing.join(', ')}`] as const]),

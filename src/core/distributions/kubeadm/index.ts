@@ -41,7 +41,7 @@ function describePreparation(context: PlanContext<Kubeadm>, view: MachineView): 
   const { version, runtime } = context.spec.kubernetes
   if (needsUpgrade(context, view)) return `kubelet ${version} installed: ${runtime.kind} and kubelet restart`
   if (!isMember(view)) return `${runtime.kind} and Kubernetes ${version} installed`
-  return view.host?.reachable === true
+  return view.host.state === 'present'
     ? `host settings changed: ${runtime.kind} and kubelet restart`
     : `unreachable at the last refresh: host settings are checked, and ${runtime.kind} and kubelet restart if they differ`
 }

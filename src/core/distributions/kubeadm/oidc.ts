@@ -1,7 +1,7 @@
 import { oidcFlags } from '../../settings/access.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import { apiOutage, apiResponds, clusterOr } from '../../model/facts/observations.ts'
 
 /**
  * Changes one API server at a time and stores the flags last, as for feature gates. The flags are managed from the first
@@ -9,19 +9,16 @@ import { apiOutage } from '../../model/facts/observations.ts'
  */
 export function planOidc({ spec, facts, machines }: PlanContext, draft: PlanDraft): void {
   const flags = oidcFlags(spec)
-  const observed = facts.kubernetes?.oidc
+  const observed = clusterOr(facts, 'as-new')?.oidc
   if ((observed === undefined && flags.length === 0) || apiOutage(facts) !== undefined) return
   const desired = flags.join(' ')
   // Joins and upgrades write the stored flags into the manifest, so a change to those concerns every control plane.
   const isStale = (observed?.stored ?? '') !== desired
   const differs = (view: MachineView): boolean =>
-    isMember(view) && view.host?.reachable === true && (view.host.oidc ?? '') !== desired
+    isMember(view) && view.host.state === 'present' && (view.host.value.oidc ?? '') !== desired
   const outdated = machines.filter(
     (view) =>
-      view.machine.role === 'control-plane' &&
-      !view.skipped &&
-      facts.kubernetes !== undefined &&
-      (isStale || differs(view)),
+      view.machine.role === 'control-plane' && !view.skipped && apiResponds(facts) && (isStale || differs(view)),
   )
   const oidc = spec.access?.oidc
   const effect = oidc === undefined ? 'without OIDC' : `and trusts ${oidc.issuer} for client ${oidc.clientId}`
@@ -42,7 +39,7 @@ export function planOidc({ spec, facts, machines }: PlanContext, draft: PlanDraf
     id: `store-oidc/${spec.name}`,
     step: { kind: 'store-oidc', cluster: spec.name, flags },
     after: draft.leaves,
-    impact: facts.kubernetes === undefined ? 'nothing' : 'live',
+    impact: !apiResponds(facts) ? 'nothing' : 'live',
     summary: `OIDC ${oidc === undefined ? 'turned off' : `issuer ${oidc.issuer} stored`} for joins and upgrades`,
   })
 }

@@ -3,6 +3,7 @@ import { kubeVipDigest } from './kube-vip.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import { isInThisCluster } from '../../model/membership.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /**
  * Updates control planes whose kube-vip manifest differs from the spec. They go one at a time and after all other
@@ -10,7 +11,8 @@ import { isInThisCluster } from '../../model/membership.ts'
  */
 export function planKubeVip({ spec, blueprint, machines }: PlanContext, draft: PlanDraft): void {
   for (const view of machines) {
-    const { machine, target, mark, host } = view
+    const { machine, target, mark } = view
+    const host = ifPresent(view.host)
     if (machine.role !== 'control-plane' || !isMember(view) || !isInThisCluster(host)) continue
     const files = getOwn(blueprint.kubeadm, machine.name)?.files ?? []
     const desired = kubeVipDigest(files)

@@ -2,6 +2,7 @@ import { getOwn } from '../../base/records.ts'
 import { sharingName } from '../../settings/gpus.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import { listNames } from '../../base/name-list.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /** Selects the nodes that run the device plugin and DCGM. The GPU operator sets it by itself. */
 export const GPU_PRESENT_LABEL = 'nvidia.com/gpu.present'
@@ -37,11 +38,13 @@ export function readsGpuType({ spec }: PlanContext, view: MachineView): boolean 
   const { machine, host } = view
   if (machine.gpus === undefined || spec.components['gpu-device-plugin']?.labels !== true) return false
   if (knownGpuType(view) !== undefined) return false
-  return !isMember(view) || (host?.reachable === true && (host.gpu === undefined || machine.gpus.driver === 'host'))
+  return (
+    !isMember(view) || (host.state === 'present' && (host.value.gpu === undefined || machine.gpus.driver === 'host'))
+  )
 }
 
 function knownGpuType(view: MachineView): string | undefined {
-  const model = view.host?.gpu?.model
+  const model = ifPresent(view.host)?.gpu?.model
   if (model !== undefined) return gpuType(model)
   return isMember(view) ? getOwn(view.node?.labels ?? {}, GPU_TYPE_LABEL) : undefined
 }

@@ -8,23 +8,25 @@ import { branchNumber, hasDesiredDriver } from './driver-branch.ts'
 import { driverProblem } from './driver-problems.ts'
 import { isInThisCluster } from '../../model/membership.ts'
 import { apiOutage } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 const CUDA_REPOSITORIES = 'https://developer.download.nvidia.com/compute/cuda/repos'
 
 /** True if the machine lacks the driver that Slipway should install, or has not been checked. An unreachable member is skipped. */
 export function needsGpuDriver(view: MachineView): boolean {
   const { machine, host, skipped } = view
-  if (machine.gpus?.driver !== 'host' || skipped || (isMember(view) && host?.reachable !== true)) return false
-  return host?.gpu === undefined || !hasDesiredDriver(host.gpu, machine.gpus.driverBranch)
+  if (machine.gpus?.driver !== 'host' || skipped || (isMember(view) && host.state !== 'present')) return false
+  const gpu = ifPresent(host)?.gpu
+  return gpu === undefined || !hasDesiredDriver(gpu, machine.gpus.driverBranch)
 }
 
 /** Finds what would make an installation fail, before any node is drained. */
 export function checkHostDrivers({ machines }: PlanContext): readonly ProblemFields[] {
-  return machines.flatMap(({ machine: { name, gpus }, host, skipped }) =>
-    gpus?.driver !== 'host' || skipped || host?.gpu === undefined || host.os === undefined
-      ? []
-      : (driverProblem(name, host.os, host.gpu, gpus.driverBranch) ?? []),
-  )
+  return machines.flatMap(({ machine: { name, gpus }, host, skipped }) => {
+    const { os, gpu } = ifPresent(host) ?? {}
+    if (gpus?.driver !== 'host' || skipped || gpu === undefined || os === undefined) return []
+    return driverProblem(name, os, gpu, gpus.driverBranch) ?? []
+  })
 }
 
 /**
@@ -33,7 +35,7 @@ export function checkHostDrivers({ machines }: PlanContext): readonly ProblemFie
  */
 export function operatorDriverNotes({ machines }: PlanContext): readonly string[] {
   return machines.flatMap(({ machine, host }) => {
-    const gpu = host?.gpu
+    const gpu = ifPresent(host)?.gpu
     if (!usesOperatorDriver(machine) || gpu === undefined || gpu.driver !== undefined) return []
     const notes: string[] = []
     // An enrolled DKMS key does not help, because the operator builds its module in a container.
@@ -54,7 +56,7 @@ export function operatorDriverNotes({ machines }: PlanContext): readonly string[
 export function planInitialGpuDrivers(context: PlanContext, draft: PlanDraft): void {
   if (apiOutage(context.facts) !== undefined) return
   for (const view of context.machines) {
-    const isNew = !isMember(view) && !isInThisCluster(view.host)
+    const isNew = !isMember(view) && !isInThisCluster(ifPresent(view.host))
     if (isNew && needsGpuDriver(view)) planGpuDriver(context, draft, view, [])
   }
 }
@@ -109,7 +111,7 @@ export function planGpuDriver(
 }
 
 function describeDriverChange({ host }: MachineView, branch: string): string {
-  const gpu = host?.gpu
+  const gpu = ifPresent(host)?.gpu
   if (gpu?.driver !== undefined) return `NVIDIA driver ${gpu.driver} → ${branch}`
   const named = branchNumber(branch) ?? gpu?.managedBranch
   const driver = named === undefined ? `NVIDIA driver (${branch} branch for the GPU)` : `NVIDIA driver ${named}`

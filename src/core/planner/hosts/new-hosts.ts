@@ -8,7 +8,8 @@ import type { SshTarget } from '../../model/steps/host.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import type { ClusterSpec, Machine } from '../../spec/cluster-spec.ts'
 import { createPlanContext } from '../create-context.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import { apiOutage, hostOutage } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /** Ties the result of an inspection to one host and to what was asked of it. */
 export function requirementsDigest({ address, port, hostKey }: SshTarget, needs: HostNeeds): string {
@@ -17,7 +18,7 @@ export function requirementsDigest({ address, port, hostKey }: SshTarget, needs:
 
 /** True for an existing machine that this plan joins. A VM is inspected once it has booted. */
 export function isNewHost(view: MachineView): boolean {
-  const hasStarted = view.host !== undefined && isOfCluster(view.host)
+  const hasStarted = view.host.state === 'present' && isOfCluster(view.host.value)
   return view.presence === 'preexisting' && !isMember(view) && !hasStarted && !view.skipped
 }
 
@@ -33,7 +34,7 @@ export function addedHosts(before: ClusterSpec | undefined, after: ClusterSpec):
 
 /** `undefined` if the host was not inspected, or was inspected for a spec that asks something else of it. */
 function unmetOn({ blueprint }: PlanContext, view: MachineView): readonly UnmetRequirement[] | undefined {
-  const inspected = view.host?.requirements
+  const inspected = ifPresent(view.host)?.requirements
   const needs = inspected && blueprint.hostNeeds?.(view.machine.name)
   return needs && inspected.digest === requirementsDigest(view.target, needs) ? inspected.unmet : undefined
 }
@@ -52,7 +53,8 @@ export function uninspectedHosts(spec: ClusterSpec, blueprint: Blueprint, facts:
   if (spec.imported !== undefined || spec.lifecycle === 'destroy' || facts.detached !== undefined) return []
   const context = createPlanContext(spec, blueprint, facts)
   // Without the API, an unreachable member looks like a new host.
-  const mayBeMember = ({ host }: MachineView): boolean => apiOutage(facts) !== undefined && host?.reachable === false
+  const mayBeMember = ({ host }: MachineView): boolean =>
+    apiOutage(facts) !== undefined && hostOutage(host) !== undefined
   return context.machines
     .filter((view) => isNewHost(view) && !mayBeMember(view) && unmetOn(context, view) === undefined)
     .map(({ machine }) => machine.name)

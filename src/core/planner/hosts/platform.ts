@@ -6,6 +6,7 @@ import { SUPPORTED_SYSTEMS, unsupportedFamily } from '../../spec/unsupported-os.
 import { isInThisCluster } from '../../model/membership.ts'
 import type { HostFacts } from '../../model/facts.ts'
 import type { UnmetRequirement } from '../../model/facts/host-requirements.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 type Platform = NonNullable<HostFacts['os']>
 
@@ -19,7 +20,8 @@ const plain = (text: string): string => text.replaceAll(/[^\w. -]/g, '?').trim()
 export function checkPlatforms({ machines }: PlanContext): readonly ProblemFields[] {
   return machines.flatMap((view): readonly ProblemFields[] => {
     const { name } = view.machine
-    const unmet = view.host?.os && unsupportedPlatform(name, view.host.os)
+    const os = ifPresent(view.host)?.os
+    const unmet = os && unsupportedPlatform(name, os)
     return unmet === undefined || isNode(view) ? [] : [{ ...unmet, where: name, retry: 'later' }]
   })
 }
@@ -32,7 +34,7 @@ export function unsupportedPlatform(name: string, os: Platform): UnmetRequiremen
 }
 
 function isNode(view: MachineView): boolean {
-  return isMember(view) || isInThisCluster(view.host)
+  return isMember(view) || isInThisCluster(ifPresent(view.host))
 }
 
 function obstacleOf({ id, version, arch }: Platform): string | undefined {
@@ -44,8 +46,9 @@ function obstacleOf({ id, version, arch }: Platform): string | undefined {
 /** Other releases and derivatives may work, so they get a warning. */
 export function platformNotes({ machines }: PlanContext): readonly string[] {
   const others = machines.flatMap(({ machine, host }) => {
-    if (host?.os === undefined) return []
-    const { id, version, arch } = host.os
+    const os = ifPresent(host)?.os
+    if (os === undefined) return []
+    const { id, version, arch } = os
     return RELEASES.has(`${id} ${version}`) && ARCHITECTURES.has(arch)
       ? []
       : [`${machine.name} (${plain(`${id} ${version} ${arch}`)})`]

@@ -1,14 +1,14 @@
 import { listNames } from '../../base/name-list.ts'
-import { getOwn } from '../../base/records.ts'
-import type { Facts } from '../../model/facts.ts'
 import type { PlannedStep } from '../../model/step.ts'
+import { observeHost, type PlanFacts } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /** One note for each file of the user's that the preparation of a host replaces. */
-export function replacedFileNotes({ machines }: Facts, steps: readonly PlannedStep[]): readonly string[] {
+export function replacedFileNotes(facts: PlanFacts, steps: readonly PlannedStep[]): readonly string[] {
   const replaced = steps.flatMap(({ step }) => {
     if (step.kind !== 'prepare-host') return []
     const { machine } = step.target
-    const paths = getOwn(machines, machine)?.host?.unmanagedFiles ?? []
+    const paths = ifPresent(observeHost(facts, machine))?.unmanagedFiles ?? []
     return step.recipe.files.filter(({ path }) => paths.includes(path)).map(({ path }) => ({ path, machine }))
   })
   return [...Map.groupBy(replaced, ({ path }) => path)].map(([path, files]) => {

@@ -4,6 +4,7 @@ import { retentionNotes } from '../volumes.ts'
 import { componentNotes } from '../component.ts'
 import type { ClusterContext } from '../../planning/context.ts'
 import { listNames } from '../../base/name-list.ts'
+import { clusterOr } from '../../model/facts/observations.ts'
 
 type Context = ClusterContext<ImportedSpec>
 
@@ -20,7 +21,7 @@ export function importedNotes(context: Context): readonly string[] {
 function engineNotes({ spec: { name, gitops }, facts }: Context): readonly string[] {
   const engines = facts.imported?.engines
   if (gitops.engine !== 'none') {
-    const minor = minorOf(facts.kubernetes?.version ?? '')
+    const minor = minorOf(clusterOr(facts, 'last-seen')?.version ?? '')
     return addonRelease(gitops.engine, gitops.version)?.kubernetes.includes(minor) === false
       ? [`${ADDON_NAMES[gitops.engine]} ${gitops.version} is untested with Kubernetes ${minor}`]
       : []

@@ -5,7 +5,8 @@ import type { BuiltSpec, EngineName, ImportedSpec } from '../../spec/cluster-spe
 import { desiredRetention } from '../../model/retention.ts'
 import type { ClusterContext } from '../../planning/context.ts'
 import { checkEngineChange } from '../preflight/index.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import { apiOutage, apiResponds, observeCluster } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 type Context = ClusterContext<ImportedSpec>
 
@@ -68,7 +69,7 @@ function checkAuthority({ spec, facts }: Context): readonly ProblemFields[] {
 
 /** Only the record can be planned without facts, because its step checks the CA itself. */
 function checkObserved({ spec, facts }: Context): readonly ProblemFields[] {
-  if (facts.imported !== undefined && facts.kubernetes !== undefined) return []
+  if (facts.imported !== undefined && apiResponds(facts)) return []
   if (facts.imported?.problem !== undefined) return [{ ...facts.imported.problem, retry: 'later' }]
   const problem = { code: 'plan.import-unseen', retry: 'later' } as const
   if (apiOutage(facts) !== undefined)
@@ -124,7 +125,7 @@ function checkEngine(context: Context): readonly ProblemFields[] {
 }
 
 function checkEngineVersion({ spec, facts }: Context, engine: EngineName): readonly ProblemFields[] {
-  const kubernetes = facts.kubernetes?.version ?? ''
+  const kubernetes = ifPresent(observeCluster(facts))?.version ?? ''
   const release = addonRelease(engine, spec.gitops.version)
   if (release !== undefined && runsOn(release, kubernetes)) return []
   const compatible = defaultAddonRelease(engine, kubernetes)

@@ -4,6 +4,8 @@ import { addonRelease, minorOf, runsOn } from '../../catalog/catalog.ts'
 import { readVersion } from '../../catalog/kubernetes-version.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import type { PlanContext } from '../../planning/context.ts'
+import { observeCluster } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 const UPGRADE_GUIDE = 'https://docs.cilium.io/en/stable/operations/upgrade/'
 
@@ -19,9 +21,10 @@ export function checkCiliumUpgrade({ spec, blueprint, facts }: PlanContext): rea
   const component = blueprint.components.find(({ name }) => name === 'cilium')
   // If the component is not applied again, a manual version change is left as it is.
   const unchanged =
-    component !== undefined && getOwn(facts.kubernetes?.components ?? {}, 'cilium') === digest(component)
+    component !== undefined &&
+    getOwn(ifPresent(observeCluster(facts))?.components ?? {}, 'cilium') === digest(component)
   if (cni.kind !== 'cilium' || unchanged) return []
-  const text = facts.kubernetes?.cilium ?? ''
+  const text = ifPresent(observeCluster(facts))?.cilium ?? ''
   // Cilium's versions have the same form as Kubernetes versions.
   const [running, desired] = [readVersion(text), readVersion(cni.version)]
   if (running === undefined || desired === undefined) return []
@@ -60,6 +63,6 @@ export function checkCiliumUpgrade({ spec, blueprint, facts }: PlanContext): rea
 
 function changesGatewayApi(blueprint: PlanContext['blueprint'], facts: PlanContext['facts']): boolean {
   const desired = blueprint.components.find(({ name }) => name === 'gateway-api')
-  const observed = getOwn(facts.kubernetes?.components ?? {}, 'gateway-api')
+  const observed = getOwn(ifPresent(observeCluster(facts))?.components ?? {}, 'gateway-api')
   return desired !== undefined && observed !== undefined && observed !== digest(desired)
 }

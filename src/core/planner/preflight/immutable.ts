@@ -4,12 +4,13 @@ import type { ProblemFields } from '../../base/problem.ts'
 import { parseSubnet, rangeOf, within } from '../../base/ipv4.ts'
 import type { PlanContext } from '../../planning/context.ts'
 import { checkImmutable } from '../../planning/preflight-problems.ts'
+import { clusterOr } from '../../model/facts/observations.ts'
 
 /** Rejects changes to settings that are fixed at cluster creation. Applying one would break the nodes one by one. */
 export function checkImmutableSettings(context: PlanContext): readonly ProblemFields[] {
   const { spec, facts } = context
   const { name, network, endpoint } = spec
-  const { made: created, components = {} } = facts.kubernetes ?? {}
+  const { made: created, components = {} } = clusterOr(facts, 'last-seen') ?? {}
   const checkRange = (range: 'pods' | 'services', fits: typeof contains): readonly ProblemFields[] => {
     const [observed, desired] = [created?.[range], network[range]]
     return created?.partly === true && observed !== undefined
@@ -30,7 +31,7 @@ export function checkImmutableSettings(context: PlanContext): readonly ProblemFi
 }
 
 function checkNodePrefix({ spec, facts }: PlanContext): readonly ProblemFields[] {
-  const [created, desired] = [facts.kubernetes?.made, spec.kubernetes.nodePrefix]
+  const [created, desired] = [clusterOr(facts, 'last-seen')?.made, spec.kubernetes.nodePrefix]
   if (created?.pods === undefined || desired === undefined) return []
   return checkImmutable(spec.name, 'kubernetes.nodePrefix', String(created.nodePrefix ?? NODE_PREFIX), String(desired))
 }

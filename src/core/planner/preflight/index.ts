@@ -23,7 +23,8 @@ import { checkHostNames } from '../hosts/names.ts'
 import { checkNewHosts } from '../hosts/new-hosts.ts'
 import { checkPlatforms } from '../hosts/platform.ts'
 import { isInThisCluster } from '../../model/membership.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import { apiOutage, apiResponds, clusterOr } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /**
  * Returns every problem that prevents a plan.
@@ -70,7 +71,7 @@ function checkInfrastructure(
 function checkDistribution(context: PlanContext): readonly ProblemFields[] {
   const { spec, facts } = context
   const desired = distributionOf(spec)
-  const other = Object.entries(facts.kubernetes?.nodes ?? {}).find(
+  const other = Object.entries(clusterOr(facts, 'last-seen')?.nodes ?? {}).find(
     ([, node]) => !desired.matchesKubelet(node.kubeletVersion),
   )
   if (other === undefined) return desired.preflight(context)
@@ -92,9 +93,9 @@ function checkControlPlane(context: PlanContext): readonly ProblemFields[] {
   const { facts, machines, firstControlPlane: first } = context
   if (first === undefined)
     return [{ code: 'plan.no-control-plane', what: 'the spec has no control plane', retry: 'never' }]
-  if (facts.kubernetes !== undefined || isInThisCluster(first.host) || isRepairOnly(context)) return []
+  if (apiResponds(facts) || isInThisCluster(ifPresent(first.host)) || isRepairOnly(context)) return []
   const others = machines.filter((view) => view !== first && view.machine.role === 'control-plane')
-  const member = others.find(({ host }) => isInThisCluster(host))
+  const member = others.find(({ host }) => isInThisCluster(ifPresent(host)))
   const other =
     member ?? (apiOutage(facts) !== undefined ? others.find((view) => mayBeInCluster(facts, view)) : undefined)
   if (other === undefined) return []
@@ -113,7 +114,7 @@ function checkControlPlane(context: PlanContext): readonly ProblemFields[] {
 }
 
 function checkCniChange({ spec, blueprint, facts }: PlanContext): readonly ProblemFields[] {
-  const installed = facts.kubernetes?.components ?? {}
+  const installed = clusterOr(facts, 'last-seen')?.components ?? {}
   const desired = new Set(blueprint.components.map(({ name }) => name))
   const other = ['calico', 'cilium', 'flannel'].find((name) => name in installed && !desired.has(name))
   if (other === undefined) return []

@@ -1,8 +1,7 @@
 import type { ProblemFields } from '../../base/problem.ts'
-import { getOwn } from '../../base/records.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import { listNames } from '../../base/name-list.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import { apiOutage, apiResponds, hostOutage, observeHost } from '../../model/facts/observations.ts'
 
 /** What to do about machines that refuse a runner which has no credentials for their cluster. */
 export function refusedLoginRemedy(cluster: string, publicKey = 'see `slipway doctor`'): string {
@@ -11,8 +10,8 @@ export function refusedLoginRemedy(cluster: string, publicKey = 'see `slipway do
 
 /** A machine that refuses the login may run the cluster, so a plan must not treat the cluster as new. */
 export function checkLogins({ spec, facts, machines }: PlanContext): readonly ProblemFields[] {
-  if (facts.kubernetes !== undefined) return []
-  const refuses = (name: string): boolean => getOwn(facts.machines, name)?.host?.loginRefused === true
+  if (apiResponds(facts)) return []
+  const refuses = (name: string): boolean => hostOutage(observeHost(facts, name))?.loginRefused === true
   const controlPlanes = spec.machines.filter(({ role }) => role === 'control-plane')
   // The cluster is known to exist, and a control plane that accepts the runner may be enough to bring its API back.
   if (apiOutage(facts) !== undefined && !controlPlanes.every(({ name }) => refuses(name))) return []
@@ -35,7 +34,7 @@ export function checkSudo({ facts, machines }: PlanContext): readonly ProblemFie
   // Without the API, nodes cannot be told from new hosts.
   if (apiOutage(facts) !== undefined) return []
   return machines.flatMap((view) => {
-    const problem = view.host?.sudoProblem
+    const problem = hostOutage(view.host)?.sudoProblem
     const isNewHost = view.presence === 'preexisting' && !view.machine.optional && !isMember(view)
     return problem !== undefined && isNewHost ? [{ ...problem, where: view.machine.name, retry: 'later' } as const] : []
   })

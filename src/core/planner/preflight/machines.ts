@@ -7,6 +7,8 @@ import { infrastructures } from '../../providers/index.ts'
 import type { Role } from '../../spec/cluster-spec.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import { isInAnotherCluster } from '../../model/membership.ts'
+import { hostOutage, observeHost } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /** Checks that the observed instance, host and Node are those of the machine in the spec. */
 export function checkMachine(context: PlanContext, view: MachineView): readonly ProblemFields[] {
@@ -16,7 +18,7 @@ export function checkMachine(context: PlanContext, view: MachineView): readonly 
   if (isMember(view) && node !== undefined && node.address !== '')
     problems.push(...distributionOf(spec).checkNodeAddress(context, view, node.address))
   problems.push(...infrastructures.flatMap((infrastructure) => infrastructure.checkMachine(context, view)))
-  if (isInAnotherCluster(host))
+  if (isInAnotherCluster(ifPresent(host)))
     problems.push({
       code: 'plan.host-not-ours',
       what: `"${machine.name}" (${machine.address}) is a node of another Kubernetes cluster`,
@@ -24,7 +26,7 @@ export function checkMachine(context: PlanContext, view: MachineView): readonly 
       remedy: `Remove it from that cluster and run \`kubeadm reset\` or \`k3s-uninstall.sh\` on it, or use another machine. If that cluster is ${spec.name} and this repository was renamed, run \`slipway adopt ${spec.name}\`.`,
       retry: 'later',
     })
-  if (view.presence === 'missing' && getOwn(facts.machines, machine.name)?.host?.reachable === true)
+  if (view.presence === 'missing' && observeHost(facts, machine.name).state === 'present')
     problems.push({
       code: 'plan.address-in-use',
       what: `another host accepts SSH at ${machine.address}, the address of the new machine "${machine.name}"`,
@@ -32,7 +34,8 @@ export function checkMachine(context: PlanContext, view: MachineView): readonly 
       remedy: 'Give the machine a free address, or shut the other host down.',
       retry: 'later',
     })
-  if (host !== undefined && node !== undefined && node.role !== machine.role)
+  const wasProbed = host.state === 'present' || hostOutage(host) !== undefined
+  if (wasProbed && node !== undefined && node.role !== machine.role)
     problems.push({
       code: 'plan.role-changed',
       what: `"${machine.name}" is a ${roleName(node.role)}, but the spec makes it a ${roleName(machine.role)}`,
@@ -50,7 +53,7 @@ function roleName(role: Role): string {
 /** Spec validation covers VMs, whose image is known. The OS of any other machine is known only from its facts. */
 export function checkGpuDrivers({ machines }: PlanContext): readonly ProblemFields[] {
   return machines.flatMap(({ machine, host }) => {
-    if (!usesOperatorDriver(machine) || host?.os?.id !== 'debian') return []
+    if (!usesOperatorDriver(machine) || ifPresent(host)?.os?.id !== 'debian') return []
     return [
       {
         code: 'plan.no-gpu-driver',
@@ -68,7 +71,7 @@ export function checkGpuDrivers({ machines }: PlanContext): readonly ProblemFiel
 export function checkDiskMounts({ spec, machines }: PlanContext): readonly ProblemFields[] {
   return machines.flatMap(({ machine, host }): readonly ProblemFields[] =>
     diskMounts(spec, machine).flatMap(({ purpose, path }): readonly ProblemFields[] => {
-      const mounted = host?.disks ?? {}
+      const mounted = ifPresent(host)?.disks ?? {}
       const current = getOwn(mounted, purpose)?.path
       const other = Object.keys(mounted).find((name) => name !== purpose && getOwn(mounted, name)?.path === path)
       if ((current === undefined || current === path) && other === undefined) return []

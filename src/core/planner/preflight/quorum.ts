@@ -1,5 +1,7 @@
 import type { ProblemFields } from '../../base/problem.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
+import { observeCluster } from '../../model/facts/observations.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /**
  * Checks that etcd keeps quorum while control planes are removed or replaced: a majority of the members must stay Ready
@@ -36,7 +38,7 @@ export function checkQuorum({ spec, facts, machines, leaving }: PlanContext): re
     )
   const ready = staying.filter(({ node }) => node?.ready === true).length
   // A healthy member votes until it is removed, which shrinks the cluster. The API already works without the lost ones.
-  const members = Object.entries(facts.kubernetes?.nodes ?? {}).filter(
+  const members = Object.entries(ifPresent(observeCluster(facts))?.nodes ?? {}).filter(
     ([name, { role }]) => role === 'control-plane' && !removed.includes(name) && !lost.includes(name),
   ).length
   if (ready * 2 <= members)

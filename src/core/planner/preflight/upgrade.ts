@@ -3,6 +3,7 @@ import { invalidGates } from '../../catalog/feature-gates.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { controlPlaneVersion } from '../../planning/needs-upgrade.ts'
 import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
+import { observeCluster } from '../../model/facts/observations.ts'
 
 /**
  * How many minors a kubelet may lag behind the API servers.
@@ -13,7 +14,8 @@ const KUBELET_SKEW = 3
 /** Rejects version changes that Kubernetes does not support. */
 export function checkUpgradePath({ spec, facts, machines }: PlanContext): readonly ProblemFields[] {
   const desired = readVersion(spec.kubernetes.version)
-  if (facts.kubernetes === undefined || desired === undefined) return []
+  const cluster = observeCluster(facts)
+  if (cluster.state !== 'present' || desired === undefined) return []
   const members = machines.filter((view) => isMember(view))
   const controlPlanes = members.filter(({ machine }) => machine.role === 'control-plane')
   const running = controlPlanes.flatMap((view) => parseVersion(view, controlPlaneVersion(facts, view)))
@@ -56,7 +58,7 @@ export function checkUpgradePath({ spec, facts, machines }: PlanContext): readon
       ),
     ]
   // An upgrade gives each node the kubelet settings from cluster creation, whatever the spec says now.
-  const gates = facts.kubernetes.made?.featureGates ?? {}
+  const gates = cluster.value.made?.featureGates ?? {}
   if (![...running, ...kubelets].some(({ version }) => version.minor < desired.minor)) return []
   return invalidGates(`1.${desired.minor}`, gates).map(({ what }) =>
     problem(

@@ -1,10 +1,11 @@
 import { getOwn } from '../../base/records.ts'
-import type { DiskFacts, Facts, VmFacts } from '../../model/facts.ts'
+import type { DiskFacts, VmFacts } from '../../model/facts.ts'
 import type { Step } from '../../model/step.ts'
 import { allowedId, type Denial, notListed, type RunnerPolicy } from '../../model/runner-policy.ts'
+import type { PlanFacts } from '../../model/facts/observations.ts'
 
 /** Checks the VM IDs, nodes, storages, templates, networks and pools that a step uses against `runner.yaml`. */
-export function proxmoxDenials(step: Step, facts: Facts, allow: RunnerPolicy['allow']): readonly Denial[] {
+export function proxmoxDenials(step: Step, facts: PlanFacts, allow: RunnerPolicy['allow']): readonly Denial[] {
   const denials: Denial[] = []
   const check = (value: string | undefined, list: 'nodes' | 'storages' | 'bridges' | 'pools'): void => {
     if (value !== undefined && !allow[list].includes(value)) denials.push(notListed(`allow.${list}`, value))
@@ -30,7 +31,7 @@ export function proxmoxDenials(step: Step, facts: Facts, allow: RunnerPolicy['al
 }
 
 /** The VM that a step changes, at its observed location. A user may have migrated it since its creation. */
-function existingVm(step: Step, { machines, strays }: Facts): Pick<VmFacts, 'node' | 'disks'> | undefined {
+function existingVm(step: Step, { machines, strays }: PlanFacts): Pick<VmFacts, 'node' | 'disks'> | undefined {
   if (!('vmid' in step && 'machine' in step)) return undefined
   const stray = strays.find(({ connection, vmid }) => connection === step.connection && vmid === step.vmid)
   const vm = getOwn(machines, step.machine)?.vm

@@ -1,8 +1,9 @@
 import { getOwn } from '../../base/records.ts'
-import type { Facts, VmFacts } from '../../model/facts.ts'
+import type { VmFacts } from '../../model/facts.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import type { ProxmoxProvider, VirtualMachine } from '../../spec/cluster-spec.ts'
 import { deviceKey } from './devices.ts'
+import type { PlanFacts } from '../../model/facts/observations.ts'
 
 /** A machine of the spec, and its VM if that exists. */
 export interface Placement {
@@ -31,7 +32,7 @@ const STORAGE_REMEDY =
   'Reduce the disks, use another storage or free space. Thin-provisioned disks fit until they fill up'
 
 /** The memory and storage that new, stopped and growing VMs need beyond what their node has free. */
-export function shortages(placements: readonly Placement[], capacity: Facts['capacity']): readonly Shortage[] {
+export function shortages(placements: readonly Placement[], capacity: PlanFacts['capacity']): readonly Shortage[] {
   const totals = new Map<string, Demand>()
   for (const demand of placements.flatMap((placement) => demandsOf(placement, capacity ?? {})))
     if (demand.neededGiB > 0)
@@ -48,7 +49,10 @@ export function shortages(placements: readonly Placement[], capacity: Facts['cap
  * Proxmox accepts any number of cores in a config, but does not start a VM that has more than the node has threads.
  * @see config_to_command in PVE/QemuServer.pm
  */
-export function checkCores(placements: readonly Placement[], capacity: Facts['capacity']): readonly ProblemFields[] {
+export function checkCores(
+  placements: readonly Placement[],
+  capacity: PlanFacts['capacity'],
+): readonly ProblemFields[] {
   return placements.flatMap(
     ({ machine: { name, cores, node: desiredNode }, provider, vm }): readonly ProblemFields[] => {
       const node = vm?.node ?? desiredNode
@@ -68,7 +72,10 @@ export function checkCores(placements: readonly Placement[], capacity: Facts['ca
   )
 }
 
-function demandsOf({ machine, provider, vm }: Placement, capacity: NonNullable<Facts['capacity']>): readonly Demand[] {
+function demandsOf(
+  { machine, provider, vm }: Placement,
+  capacity: NonNullable<PlanFacts['capacity']>,
+): readonly Demand[] {
   if (vm !== undefined && vm.owner !== 'this-cluster') return []
   const node = vm?.node ?? machine.node
   const nodeKey = deviceKey(provider.connection, node)

@@ -5,6 +5,7 @@ import { isMember, type PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
 import type { ExtraDisk } from '../../spec/cluster-spec.ts'
 import type { VmView } from './vm-view.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /** @param isNew - The same plan creates the VM, so it has no additional disks yet. */
 export function planAttachDisks(draft: PlanDraft, { machine, provider, mark, vm }: VmView, isNew: boolean): void {
@@ -44,7 +45,8 @@ function describeChange({ purpose, storage, sizeGiB }: ExtraDisk, before: number
 export function extraDiskNotes({ spec }: PlanContext, view: VmView): readonly string[] {
   const { machine, vm, host } = view
   const willMount =
-    isMember(view) && diskMounts(spec, machine).some(({ purpose }) => getOwn(host?.disks ?? {}, purpose) === undefined)
+    isMember(view) &&
+    diskMounts(spec, machine).some(({ purpose }) => getOwn(ifPresent(host)?.disks ?? {}, purpose) === undefined)
   return [
     ...(vm?.disks ?? []).flatMap((disk) => driftNotes(view, disk)),
     ...(willMount

@@ -12,6 +12,7 @@ import { proxmoxSpec } from './spec.ts'
 import { vmView } from './vm-view.ts'
 import { isInThisCluster } from '../../model/membership.ts'
 import { proxmoxDenials } from './allow-list.ts'
+import { clusterOr, observeHost } from '../../model/facts/observations.ts'
 
 export const proxmox: Provider<VirtualMachine> = {
   spec: proxmoxSpec,
@@ -35,10 +36,11 @@ export const proxmox: Provider<VirtualMachine> = {
     const observed = getOwn(facts.machines, name)
     if (observed?.vm === undefined && offlineVm(facts, name) !== undefined) return 'unobserved'
     if (observed === undefined)
-      return getOwn(facts.kubernetes?.nodes ?? {}, name) === undefined ? 'missing' : 'unobserved'
-    const { vm, hidden, host } = observed
+      return getOwn(clusterOr(facts, 'as-new')?.nodes ?? {}, name) === undefined ? 'missing' : 'unobserved'
+    const { vm, hidden } = observed
     if (vm !== undefined) return 'observed'
-    const prepared = host?.reachable === true && (isInThisCluster(host) || host.recipeDigest !== undefined)
+    const host = observeHost(facts, name)
+    const prepared = host.state === 'present' && (isInThisCluster(host.value) || host.value.recipeDigest !== undefined)
     return hidden === true || prepared ? 'unobserved' : 'missing'
   },
   describeIdentity: ({ vmid }) => `VM ID ${vmid}`,

@@ -1,14 +1,15 @@
 import { digest } from '../../base/canonical.ts'
 import { listNames } from '../../base/name-list.ts'
 import { byCodeUnit } from '../../base/order.ts'
-import type { DiskFacts, Facts } from '../../model/facts.ts'
+import type { DiskFacts } from '../../model/facts.ts'
 import { ownerMark } from '../../model/owner-mark.ts'
 import type { Instance, PlanContext } from '../../planning/context.ts'
 import type { BuiltSpec } from '../../spec/cluster-spec.ts'
 import { vmViews } from './vm-view.ts'
+import type { PlanFacts } from '../../model/facts/observations.ts'
 
 /** An observed VM with this cluster's owner marker. */
-export type OwnedVm = Facts['strays'][number]
+export type OwnedVm = PlanFacts['strays'][number]
 
 /** Every owned VM once, whether or not its machine is in the spec. */
 export function ownedVms(context: PlanContext): readonly OwnedVm[] {
@@ -23,7 +24,7 @@ export function ownedVms(context: PlanContext): readonly OwnedVm[] {
 }
 
 /** Owned VMs whose machine is not in the spec, by name and ID. */
-export function removedVms(spec: BuiltSpec, facts: Facts): readonly OwnedVm[] {
+export function removedVms(spec: BuiltSpec, facts: PlanFacts): readonly OwnedVm[] {
   const desired = new Set(spec.machines.map(({ name }) => name))
   // The facts may have been gathered for an earlier spec, which still had the machine.
   const former = Object.entries(facts.machines).flatMap(([name, { vm }]) => {

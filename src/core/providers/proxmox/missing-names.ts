@@ -1,15 +1,15 @@
 import { listNames } from '../../base/name-list.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { getOwn } from '../../base/records.ts'
-import type { Facts } from '../../model/facts.ts'
 import type { NodeOffer, ProxmoxOffer } from '../../model/facts/proxmox-offer.ts'
 import { isPartiallyCreated, type VmView } from './vm-view.ts'
+import type { PlanFacts } from '../../model/facts/observations.ts'
 
 const MAX_LISTED = 20
 const USES = { disks: 'VM disks', imports: 'imported images' } as const
 
 /** Rejects the storages, templates and bridges that new VMs and disks need and that Proxmox is known not to offer. */
-export function checkNames({ offers = {} }: Facts, views: readonly VmView[]): readonly ProblemFields[] {
+export function checkNames({ offers = {} }: PlanFacts, views: readonly VmView[]): readonly ProblemFields[] {
   const problems = views.flatMap((view) => {
     const offer = getOwn(offers, view.provider.connection)
     if (offer === undefined) return []
@@ -26,7 +26,7 @@ export function checkNames({ offers = {} }: Facts, views: readonly VmView[]): re
 }
 
 /** Names the nodes on which {@link checkNames} could not check a new VM. */
-export function uncheckedNameNotes({ offers = {} }: Facts, views: readonly VmView[]): readonly string[] {
+export function uncheckedNameNotes({ offers = {} }: PlanFacts, views: readonly VmView[]): readonly string[] {
   const nodes = views.flatMap(({ machine: { node }, provider, presence }) => {
     const offer = getOwn(getOwn(offers, provider.connection)?.nodes ?? {}, node)
     const isUnchecked = offer !== undefined && (offer.storages === undefined || offer.bridges === undefined)

@@ -9,6 +9,7 @@ import { uncheckedNameNotes } from './missing-names.ts'
 import { outageNotes } from './outage.ts'
 import { performanceNotes } from './performance.ts'
 import { isInPlace, isPartiallyCreated, vmViews, type VmView } from './vm-view.ts'
+import { ifPresent } from '../../base/observed.ts'
 
 /** Differences between the spec and Proxmox that the plan leaves as they are. */
 export function proxmoxNotes(context: PlanContext): readonly string[] {
@@ -70,8 +71,9 @@ function networkNotes(view: VmView): readonly string[] {
 /** A VM does not record its image, so only a release of the catalogue can be compared with the system that it runs. */
 function imageNotes(views: readonly VmView[]): readonly string[] {
   const differing = views.filter(({ provider: { image, template }, host }) => {
-    if (template !== undefined || getOwn(IMAGES, image.name) === undefined || host?.os === undefined) return false
-    return `${host.os.id}-${host.os.version}` !== image.name
+    const os = ifPresent(host)?.os
+    if (template !== undefined || getOwn(IMAGES, image.name) === undefined || os === undefined) return false
+    return `${os.id}-${os.version}` !== image.name
   })
   return [...Map.groupBy(differing, ({ provider }) => provider.image.name)].map(
     ([image, vms]) =>

@@ -2,31 +2,31 @@ import { formatAddress, parseAddress, rangeOf, subnetOf } from '../../base/ipv4.
 import { listNames } from '../../base/name-list.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { getOwn } from '../../base/records.ts'
-import type { Facts, VmIdentity } from '../../model/facts.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import type { VmIdentity } from '../../model/facts.ts'
+import { apiOutage, type PlanFacts } from '../../model/facts/observations.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import type { BuiltSpec, Machine } from '../../spec/cluster-spec.ts'
 import { vmViews, type VmView } from './vm-view.ts'
 
 /** True if Proxmox responds, but cannot reach this node. */
-function isOffline({ offers = {} }: Facts, connection: string, node: string): boolean {
+function isOffline({ offers = {} }: PlanFacts, connection: string, node: string): boolean {
   return getOwn(getOwn(offers, connection)?.offline ?? {}, node) !== undefined
 }
 
 /** The machine's VM, if it is on an offline node. */
-export function offlineVm(facts: Facts, machine: string): VmIdentity | undefined {
+export function offlineVm(facts: PlanFacts, machine: string): VmIdentity | undefined {
   return facts.unreachableVms?.find(
     ({ name, connection, node }) => name === machine && isOffline(facts, connection, node),
   )
 }
 
 /** `pve3 is offline` */
-function describeOutage(facts: Facts, { connection, node }: VmIdentity): string {
+function describeOutage(facts: PlanFacts, { connection, node }: VmIdentity): string {
   return isOffline(facts, connection, node) ? `${node} is offline` : `Proxmox "${connection}" is unreachable`
 }
 
 /** One phrase for each node or connection that hides VMs of the cluster. */
-export function outages(facts: Facts): readonly string[] {
+export function outages(facts: PlanFacts): readonly string[] {
   return [...new Set((facts.unreachableVms ?? []).map((vm) => describeOutage(facts, vm)))]
 }
 
@@ -40,7 +40,7 @@ function leftBehind({ spec, facts }: PlanContext): readonly VmIdentity[] {
   return (facts.unreachableVms ?? []).filter((vm) => !spec.machines.some((machine) => isVmOf(spec, machine, vm)))
 }
 
-function goneForGood(facts: Facts, { connection, node }: Pick<VmIdentity, 'connection' | 'node'>): string {
+function goneForGood(facts: PlanFacts, { connection, node }: Pick<VmIdentity, 'connection' | 'node'>): string {
   if (!isOffline(facts, connection, node))
     return `If "${connection}" is gone for good, remove its providers from the spec`
   return `If ${node} is gone for good, run \`pvecm delnode ${node}\` on another node, and move /etc/pve/nodes/${node} out of /etc/pve`
@@ -124,7 +124,7 @@ function checkNode({ spec, facts }: PlanContext, view: VmView): readonly Problem
 }
 
 /** A cluster is not destroyed while one of its VMs could come back. */
-export function checkUnreachable(facts: Facts): readonly ProblemFields[] {
+export function checkUnreachable(facts: PlanFacts): readonly ProblemFields[] {
   return (facts.unreachableVms ?? []).map((vm) => ({
     code: 'plan.destroy-unseen',
     what: `${describeOutage(facts, vm)}, so VM ${vm.vmid} (${vm.name}) cannot be destroyed`,
@@ -136,7 +136,7 @@ export function checkUnreachable(facts: Facts): readonly ProblemFields[] {
 
 /** Without quorum Proxmox refuses every change, which a run would find out only after it has drained a node. */
 export function checkProxmoxQuorum(
-  { offers = {} }: Facts,
+  { offers = {} }: PlanFacts,
   changes: readonly { readonly connection: string }[],
 ): readonly ProblemFields[] {
   return Object.entries(offers).flatMap(([connection, { quorum, offline = {} }]): readonly ProblemFields[] => {

@@ -9,6 +9,7 @@ import type { VirtualMachine } from '../../spec/cluster-spec.ts'
 import { planAttachDisks } from './disks.ts'
 import { isPartiallyCreated, vmViews, type VmView } from './vm-view.ts'
 import { planTags } from './tags.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 
 /** Downloads images, then creates, resizes and starts VMs. A resize that reboots a node is planned with the upgrades. */
 export function planProxmox(context: PlanContext, draft: PlanDraft): void {
@@ -24,7 +25,7 @@ export function planProxmox(context: PlanContext, draft: PlanDraft): void {
 
 /** While the API is unreachable, any running VM may be a node. */
 function rebootsNode({ facts }: PlanContext, view: VmView): boolean {
-  return needsRestart(view) && (isMember(view) || facts.apiSilent === true)
+  return needsRestart(view) && (isMember(view) || apiOutage(facts) !== undefined)
 }
 
 /** A change of cores or memory takes effect only after a restart. */

@@ -1,5 +1,5 @@
 import { getOwn } from '../../base/records.ts'
-import type { Facts, VmFacts } from '../../model/facts.ts'
+import type { VmFacts } from '../../model/facts.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import type { MachineView, PlanContext } from '../../planning/context.ts'
 import { PlanDraft } from '../../planning/draft.ts'
@@ -13,6 +13,7 @@ import { checkUnreachable, checkOutages, checkProxmoxQuorum } from './outage.ts'
 import { needsRestart, planProxmox } from './plan.ts'
 import { checkDestroyable, checkUnlocked } from './vm-blockers.ts'
 import { isInPlace, vmView, vmViews, type VmView } from './vm-view.ts'
+import type { PlanFacts } from '../../model/facts/observations.ts'
 
 /** Key of a template in `facts.templates`. */
 export function templateKey(connection: string, vmid: number): string {
@@ -182,7 +183,7 @@ function checkCopies(destroyed: readonly OwnedVm[]): readonly ProblemFields[] {
 }
 
 /** A VM that could not be looked up is not known to be missing, so it must not be planned as new. */
-function checkConnections(facts: Facts, missing: readonly VmView[]): readonly ProblemFields[] {
+function checkConnections(facts: PlanFacts, missing: readonly VmView[]): readonly ProblemFields[] {
   return Object.entries(facts.providerErrors ?? {}).flatMap(([connection, error]): readonly ProblemFields[] => {
     const names = missing
       .filter(({ provider }) => provider.connection === connection)
@@ -203,7 +204,7 @@ function checkConnections(facts: Facts, missing: readonly VmView[]): readonly Pr
  * Proxmox clones to another node only if all of the template's drives and the target storage are shared.
  * @see clone_vm in PVE/API2/Qemu.pm
  */
-function checkCrossNodeClone(facts: Facts, { machine, provider }: VmView): readonly ProblemFields[] {
+function checkCrossNodeClone(facts: PlanFacts, { machine, provider }: VmView): readonly ProblemFields[] {
   if (provider.template === undefined) return []
   const template = getOwn(facts.templates ?? {}, templateKey(provider.connection, provider.template))
   if (template === undefined || template.node === machine.node) return []

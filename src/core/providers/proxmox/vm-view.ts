@@ -29,7 +29,7 @@ export function vmViews(context: PlanContext): readonly VmView[] {
 export function isInPlace(view: VmView): view is VmView & { readonly vm: VmFacts } {
   const { machine, vm, host } = view
   if (vm?.owner !== 'this-cluster' || vm.vmid !== machine.vmid) return false
-  return vm.running || host?.reachable !== true
+  return vm.running || host.state !== 'present'
 }
 
 /**
@@ -38,5 +38,5 @@ export function isInPlace(view: VmView): view is VmView & { readonly vm: VmFacts
  */
 export function isPartiallyCreated(view: VmView): boolean {
   const { vm, host } = view
-  return vm?.owner === 'this-cluster' && !vm.running && host === undefined && !isMember(view)
+  return vm?.owner === 'this-cluster' && !vm.running && host.state === 'absent' && !isMember(view)
 }
