@@ -184,13 +184,13 @@ async function changedObjects(
   })
   const kustomizations = await repository.read([...new Set(changed.flatMap(({ via }) => via))])
   const rewriting = new Set([...kustomizations].flatMap(([path, text]) => (rewritesReferences(text) ? path : [])))
-  return changed.map(({ id, body, namespace, via, owner, transformers, generators }) => ({
+  return changed.map(({ id, body, namespace, via, owner, approximation, generators }) => ({
     head: body,
     base: old.get(id)?.body,
     namespace,
     applier: applier(owner.id, owner.engine === 'fleet'),
     // A generated object has a digest in place of its data, and lacks the hash in its name.
-    approximate: generators !== undefined || transformers.length > 0 || via.some((path) => rewriting.has(path)),
+    approximate: generators !== undefined || approximation !== undefined || via.some((path) => rewriting.has(path)),
   }))
 }
 

@@ -46,7 +46,7 @@ export function releasesOf(resolved: ResolvedManifests): readonly ChartRelease[]
     const parent = objects.get(owner?.id ?? '')
     const id = [owner?.id ?? '', owner?.release ?? ''].join(' ').trim()
     const isBundle = owner?.release !== undefined
-    const isAssumed = isBundle && !installs.use.installedByHelm
+    const isAssumed = owner?.assumedRoot !== undefined
     const declared = isAssumed ? { ...installs, skipped: [...installs.skipped, 'application' as const] } : installs
     return complete(declared, id, isBundle ? { file, line } : (parent ?? { file, line }), { owner: parent, objects })
   })
@@ -190,7 +190,6 @@ function complete(
   // Argo CD substitutes nothing in values, so `${…}` is meant literally there.
   const variables = use.installedByHelm ? (json.match(VARIABLE) ?? []).map((start) => `${start}}`) : []
   const settings = engineSettings(declared, context)
-  const isTransformed = (context.owner?.transformers.length ?? 0) > 0
   return {
     id,
     name: use.releaseName,
@@ -208,8 +207,15 @@ function complete(
     secrets: textsIn(use.secrets).filter((text) => text !== '' && !text.startsWith('ENC[')),
     includesCrds: true,
     ...settings,
-    skipped: [...(settings.skipped ?? skipped), ...(isTransformed ? ['transformers' as const] : [])],
+    skipped: [...(settings.skipped ?? skipped), ...approximations(context)],
   }
+}
+
+/** What is not known of the object that declares a release, or of a HelmRelease's source. */
+function approximations({ owner, objects }: Owned): ChartRelease['skipped'] {
+  if (owner === undefined) return []
+  const { source } = fluxChartOf(owner.body['spec'], owner.namespace, objects)
+  return [...new Set([owner, source].flatMap((one) => one?.approximation ?? []))]
 }
 
 function engineSettings(declared: Declared, { owner, objects }: Owned): Partial<ChartRelease> {

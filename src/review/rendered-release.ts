@@ -85,8 +85,8 @@ const SKIPPED: Readonly<Record<SkippedFeature, string>> = {
   kustomize: 'kustomization',
   targetCustomizations: '`targetCustomizations`',
   fileParameters: '`fileParameters`',
-  transformers: 'kustomize transformers',
-  application: 'Application, which is not in Git',
+  transformers: 'kustomize transformers or replacements',
+  application: 'root Application, Kustomization or GitRepo, which is not in Git',
 }
 const MAX_NAMED = 3
 

@@ -30,8 +30,11 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
   const isHidden = (object: ManifestObject): boolean => OPAQUE_EDITS.has(obstacleOf(object)?.reason ?? 'missing')
 
   const refused = refusedFiles(before, after)
-  const isRefused = (object: ManifestObject | undefined): boolean =>
-    object !== undefined && refused.has(obstacleOf(object)?.name ?? '')
+  // The repair of a file that may hold data needs approval, so the change that breaks it does not.
+  const isRefused = (object: ManifestObject | undefined): boolean => {
+    const obstacle = object && obstacleOf(object)
+    return obstacle?.mayHoldData === true && refused.has(obstacle.name)
+  }
 
   const losses = before.objects.flatMap((object): readonly DataLoss[] => {
     const lost = lossOf(object.body)
@@ -62,7 +65,7 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
       return hasSameContent(previous, object) ? [] : [change('changed', object)]
     }),
   ]
-  const repaired = [...old.inputs.values()].filter((input) => input.reason === 'invalid' && isResolved(input, now))
+  const repaired = [...old.inputs.values()].filter((input) => isRepaired(input, now))
   // What these point to may have changed although they have not.
   const links = after.unresolved.filter(({ reason }) => reason === 'link' || reason === 'computed-path')
   const notes = [
@@ -126,7 +129,8 @@ function indexed({ objects, unresolved, files, root }: ResolvedManifests): Index
 }
 
 const inputKey = ({ name, scope }: UnresolvedInput): string => canonical([name, scope])
-const isResolved = ({ name }: UnresolvedInput, { files, named }: Index): boolean => files.has(name) && !named.has(name)
+const isRepaired = ({ reason, name }: UnresolvedInput, { files, named }: Index): boolean =>
+  reason === 'invalid' && files.has(name) && !named.has(name)
 const contentOf = ({ body, patches, transformers }: ManifestObject): string => canonical([body, patches, transformers])
 export const hasSameContent = (one: ManifestObject, other: ManifestObject): boolean =>
   isSameJson(one.body, other.body) &&
@@ -206,7 +210,7 @@ function replacementRisk(before: ManifestObject, after: ManifestObject, old: Ind
   if (moves && isPruned(before, old, now))
     return 'it moves to another Kustomization, Application or bundle, and the old one may prune it first'
   if (!isSameJson(before.transformers, after.transformers))
-    return 'a kustomize transformer, replacement or unread patch that can rename it has changed'
+    return 'a kustomize transformer, replacement or unread patch that can rename it or its claims has changed'
   const rules = ENGINE_RULES[after.owner.engine]
   if ((rules.recreates(before.body) || rules.recreates(after.body)) && !hasSameContent(before, after))
     return 'its sync options make the engine delete and recreate it'
@@ -266,12 +270,25 @@ function unresolvedLosses(old: Index, now: Index, isRefused: (input: UnresolvedI
         : input.revision !== '' && revisions.has(canonical([input.revision, input.scope]))
     if (!input.mayHoldData || isUnchanged) return []
     if (successor !== undefined && !OPAQUE_EDITS.has(input.reason)) return []
-    if (input.reason === 'invalid' && isResolved(input, now)) return []
+    if (isRepaired(input, now)) return [repairLoss(input, now)]
     const what = successor !== undefined ? 'changed' : now.named.has(input.name) ? 'renamed or patched' : 'removed'
     const detail = `${describeInput(input)}, and its objects are ${what}`
     const revision = [input.revision, input.scope, now.named.get(input.name)?.revision]
     return [possibleLoss({ kind: 'the objects of', name: input.name, detail, file: input.file }, revision)]
   })
+}
+
+/** The cluster still has the objects from before the file broke, and neither side of this change shows those. */
+function repairLoss(input: UnresolvedInput, now: Index): DataLoss {
+  const { name, file, owner } = input
+  const detail = `\`${name}\` was invalid, so the engine may delete what its last valid version had and the repair lacks`
+  const objects = [...now.objects.values()]
+    .filter((object) => [object.file, ...object.via].includes(name) && lossOf(object.body) !== undefined)
+    .map((object) => [object.id, contentOf(object), object.charts])
+  const inputs = [...now.inputs.values()]
+    .filter((one) => one.mayHoldData && one.owner?.id === owner?.id)
+    .map((one) => [inputKey(one), one.revision])
+  return possibleLoss({ kind: 'the objects of', name, detail, file }, [input.revision, objects, inputs])
 }
 
 function describeInput({ reason, name, file, line }: UnresolvedInput): string {

@@ -46,6 +46,11 @@ export class ConfigData {
     return this.#find(reference).map(([{ body }]) => [body['data'], body['stringData']])
   }
 
+  /** True if a transformer or replacement that is not evaluated may change the data. */
+  isApproximate(reference: ConfigReference): boolean {
+    return this.#find(reference).some(([{ isApproximate }]) => isApproximate === true)
+  }
+
   entries(reference: ConfigReference): Entries {
     const entries = new Map<string, () => string | undefined>()
     for (const [resource, variables] of this.#find(reference)) {
@@ -81,7 +86,9 @@ export class ConfigData {
     for (const key of isRecord(inline) ? Object.keys(inline) : [])
       values.set(key, textAt(inline, key).replaceAll('\n', ''))
     // Without any variable, Flux does not even apply defaults.
-    return values.size === 0 && complete ? undefined : { values, complete, parse: (text) => this.#reader.parse(text) }
+    if (values.size === 0 && complete) return undefined
+    const isApproximate = variableSources(postBuild, namespace).some((source) => this.isApproximate(source))
+    return { values, complete, isApproximate, parse: (text) => this.#reader.parse(text) }
   }
 }
 

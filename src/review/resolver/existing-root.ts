@@ -4,6 +4,7 @@ import type { EngineName, Gitops } from '../../core/spec/cluster-spec.ts'
 import { groupKind } from '../../core/gitops/documents.ts'
 import { applicationSources } from './kinds.ts'
 import type { ExistingRoot, ManifestObject, ResolvedManifests, SyncTarget } from './model.ts'
+import { type NestedSync, nestedSyncs, type SyncContext } from './nested-syncs.ts'
 import { baseName, isSameRepository, joinPath, repositoryName } from '../../core/base/paths.ts'
 
 /** The target of an engine that the user installed. */
@@ -35,8 +36,24 @@ export function rootId({ engine, root }: ExistingTarget): string {
   return `${ROOT_KINDS[engine].join('.')}/${root.namespace}/${root.name}`
 }
 
-/** Stands in for the root object at one of its paths. The real one may exist only in the cluster. */
-export function assumedRoot({ engine, root, repositoryUrl, postBuild }: ExistingTarget, directory: string): Fields {
+/** What the root object would sync at each of its paths. The real one may exist only in the cluster. */
+export function assumedSyncs(target: ExistingTarget, context: SyncContext): readonly NestedSync[] {
+  const { engine, root } = target
+  const names = assumedNames(root)
+  return root.paths.flatMap((path) => {
+    const own = names.get(path)
+    // Fleet names its releases after the bundles.
+    return nestedSyncs({ name: own ?? root.name, body: assumedRoot(target, path) }, context).map((sync) => ({
+      ...sync,
+      assumedRoot: own ?? '',
+      release: sync.release ?? own,
+      // Flux applies an object without a namespace only if its root has a `targetNamespace`.
+      namespace: engine === 'flux' && own !== undefined ? `\${${own}.targetNamespace}` : sync.namespace,
+    }))
+  })
+}
+
+function assumedRoot({ engine, root, repositoryUrl, postBuild }: ExistingTarget, directory: string): Fields {
   const [kind, group] = ROOT_KINDS[engine]
   const path = directory || '.'
   const specs = {
@@ -48,11 +65,11 @@ export function assumedRoot({ engine, root, repositoryUrl, postBuild }: Existing
 }
 
 /**
- * A name for each path, if the paths may belong to several Applications. The cluster file names only one of them, and
- * under one name their releases would hide each other.
+ * A name for each path, if the paths may belong to several roots. The cluster file names only one of them, and under one
+ * name their objects and releases would hide each other.
  */
-export function assumedNames({ engine, root: { name, paths } }: ExistingTarget): ReadonlyMap<string, string> {
-  if (engine !== 'argocd' || paths.length < 2) return new Map()
+function assumedNames({ name, paths }: ExistingRoot): ReadonlyMap<string, string> {
+  if (paths.length < 2) return new Map()
   const isUnique = (path: string): boolean => paths.filter((one) => baseName(one) === baseName(path)).length === 1
   const taken = new Set<string>()
   return new Map(

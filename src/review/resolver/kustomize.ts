@@ -1,5 +1,5 @@
 import { digest } from '../../core/base/canonical.ts'
-import { type Fields, isRecord, isSet, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
+import { type Fields, isRecord, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
 import { kustomizeChart } from './charts/chart-sources.ts'
 import { asYaml11, groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
 import { imageOverride, withImages } from './images.ts'
@@ -7,9 +7,10 @@ import { isClusterScoped } from './kinds.ts'
 import { checkDuplicates, checkFields, checkPatch, FIELD_NAMES, rejectMissing } from './kustomize-errors.ts'
 import { labelSettings, withLabels } from './labels.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Kustomization, type Resource, unresolvedBuild } from './model.ts'
-import { applyPatch, selector, withBody, withScope } from './patches.ts'
+import { applyPatch, withBody, withScope } from './patches.ts'
 import { childPath, directoryOf, joinPath } from '../../core/base/paths.ts'
 import { type ManifestReader, resource } from './reader.ts'
+import { markTransformers } from './transformers.ts'
 
 export const KUSTOMIZATION_FILES = ['kustomization.yaml', 'kustomization.yml', 'Kustomization']
 
@@ -161,8 +162,12 @@ function patch(reader: ManifestReader, at: Kustomization, input: Build, entries:
       if (reason === 'missing') rejectMissing(reader, at, textAt(entry, 'path'))
       else if (parsed !== undefined && inline === '') reader.rejectMalformed(path, parsed)
       // A patch that was not read may rename or delete anything.
-      const marks = reason === 'unread' ? [unknown.revision] : []
-      const resources = build.resources.map((one) => ({ ...one, transformers: [...one.transformers, ...marks] }))
+      const mark = (one: Resource): Resource => ({
+        ...one,
+        isApproximate: true,
+        transformers: [...one.transformers, unknown.revision],
+      })
+      const resources = reason === 'unread' ? build.resources.map(mark) : build.resources
       build = concatBuilds([{ ...build, resources }, unresolvedBuild({ reason, ...unknown })])
     }
     for (const document of parsed?.documents ?? []) {
@@ -217,49 +222,6 @@ function decorate(reader: ManifestReader, build: Build, fields: unknown): Build 
       body: mergePatch(body, { metadata: additions, ...(count !== undefined && { spec: { replicas: count } }) }),
       patches: [...one.patches, ...unapplied.map((setting) => digest(setting))],
     }
-  })
-  return { ...build, resources }
-}
-
-/** Built-in transformers that neither rename nor drop objects. */
-const HARMLESS = /^(?:Label|Annotations|ImageTag|ReplicaCount)Transformer$/
-const IDENTITY_FIELD = /^(?:metadata\.name(?:space)?|spec\.(?:targetNamespace|releaseName|path))$/
-
-/** Transformers and replacements are not evaluated. Objects that they may rename record them instead. */
-function markTransformers(reader: ManifestReader, { fields, directory }: Kustomization, build: Build): Build {
-  const documentsOf = (entry: string): readonly unknown[] => {
-    const path = joinPath(directory, entry) ?? ''
-    const text = entry.includes('\n') ? entry : reader.text(path)
-    if (text === undefined) return [[path, ...reader.below(path)].map((file) => reader.revision(file))]
-    return reader.parse(text).documents.map(({ value }) => value)
-  }
-  const transformers = textsAt(fields, 'transformers')
-    .flatMap(documentsOf)
-    .filter((document) => !HARMLESS.test(textAt(document, 'kind')))
-    .map((document) => ({ id: digest(document), selects: (): boolean => true }))
-  const replacements = listAt(fields, 'replacements')
-    .flatMap((entry) => (textAt(entry, 'path') === '' ? [entry] : documentsOf(textAt(entry, 'path')).flat()))
-    .flatMap((replacement) => {
-      reader.spend(build.resources.length)
-      const source = valueAt(replacement, 'source')
-      const field = (textAt(source, 'fieldPath') || 'metadata.name').split('.')
-      const values = build.resources.filter(selector(source)).map(({ body }) => valueAt(body, ...field) ?? body)
-      return listAt(replacement, 'targets')
-        .filter((target) => textsAt(target, 'fieldPaths').some((path) => IDENTITY_FIELD.test(path)))
-        .map((target) => ({
-          id: digest([values, valueAt(replacement, 'sourceValue'), target]),
-          selects: selector(valueAt(target, 'select')),
-        }))
-    })
-  const all = [...transformers, ...replacements]
-  const isApproximate = ['transformers', 'replacements', 'configurations', 'vars'].some((key) =>
-    isSet(valueAt(fields, key)),
-  )
-  if (!isApproximate) return build
-  reader.spend(all.length * build.resources.length)
-  const resources = build.resources.map((one) => {
-    const ids = all.filter(({ selects }) => selects(one)).map(({ id }) => id)
-    return { ...one, isApproximate, transformers: [...one.transformers, ...ids] }
   })
   return { ...build, resources }
 }

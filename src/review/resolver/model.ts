@@ -46,6 +46,8 @@ export interface Owner {
   readonly engine: EngineName
   /** See `NestedSync.release`. A GitRepo installs each bundle as a Helm release of its own. */
   readonly release?: string | undefined
+  /** See `NestedSync.assumedRoot`. */
+  readonly assumedRoot?: string | undefined
   /** The namespace of objects that have none. */
   readonly namespace: string
   /** It deletes objects that are removed from Git. */
@@ -102,6 +104,8 @@ export interface ManifestObject {
   readonly patches: readonly string[]
   /** Digests of transformers that are not evaluated and may rename or drop the object. */
   readonly transformers: readonly string[]
+  /** Why the engine may apply another body: something that kustomize evaluates, or a root object that is not in Git. */
+  readonly approximation?: Extract<SkippedFeature, 'transformers' | 'application'> | undefined
   readonly owner: Owner
   readonly charts?: readonly ChartUse[]
   /** Later ones merge into the first. `body` has only a digest of their data. */
@@ -138,7 +142,7 @@ export interface UnresolvedInput {
   readonly chart?: ChartUse
   readonly installs?: DirectoryRelease
   /** What would apply its objects. */
-  readonly owner?: Pick<Owner, 'id' | 'release'>
+  readonly owner?: Pick<Owner, 'id' | 'release' | 'assumedRoot'>
 }
 
 /** Something for which the engine is certain to refuse a whole directory. */

@@ -20,8 +20,10 @@ export interface NestedSync {
   readonly namespace: string
   /** Fields of a kustomization that the engine applies on top. */
   readonly overrides?: unknown
-  /** The Helm release of a Fleet bundle, or the name given to one of several root Applications that are not in Git. */
-  readonly release?: string
+  /** The Helm release of a Fleet bundle, or the name given to one of several roots that are not in Git. */
+  readonly release?: string | undefined
+  /** Set if the root object is not in Git: a name that tells several roots apart, or empty for the only one. */
+  readonly assumedRoot?: string
   /** An Argo CD source, the content of a `fleet.yaml`, or the `ignore` of a Flux GitRepository. */
   readonly options?: unknown
   /** How a chart in the directory is installed. */

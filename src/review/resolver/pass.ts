@@ -5,7 +5,7 @@ import { type Artifact, artifactFiles, artifactsOf, artifactSourceOf, copyRoot }
 import { ConfigData, type ConfigReference, variableSources } from './config-data.ts'
 import { groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
 import { ENGINE_RULES } from './engines.ts'
-import { assumedRoot, assumedNames, type ExistingTarget, rootId } from './existing-root.ts'
+import { assumedSyncs, type ExistingTarget, rootId } from './existing-root.ts'
 import { isClusterScoped, lossOf } from './kinds.ts'
 import { transform } from './kustomize.ts'
 import { duplicateKeys } from './kustomize-errors.ts'
@@ -64,24 +64,19 @@ export function resolvePass(reader: ManifestReader, target: SyncTarget, links: L
  * tree, so the pass starts again with them as soon as it is found.
  */
 function resolveExisting(reader: ManifestReader, target: ExistingTarget, links: Links): ResolvedManifests {
-  const { name, namespace, paths } = target.root
+  const { namespace } = target.root
   const search = newPass(reader, target)
-  const names = assumedNames(target)
-  const assumed = paths.flatMap((path) => {
-    const release = names.get(path)
-    const syncs = nestedSyncs({ name: release ?? name, body: assumedRoot(target, path) }, search)
-    return release === undefined ? syncs : syncs.map((sync) => ({ ...sync, release }))
-  })
+  const assumed = assumedSyncs(target, search)
   const tasksOf = (syncs: readonly NestedSync[]): readonly Task[] => syncs.map((sync) => ({ sync, namespace }))
   const id = rootId(target)
   const searched = runAll(search, target, tasksOf(assumed), () => search.objects.has(id))
   const root = search.objects.get(id)
   if (root === undefined) return finish(search, searched, links)
   const declared = nestedSyncs(root, search)
-  const syncs = assumed.map((sync) => {
-    // A Kustomization that changes its path syncs the old one once more, with the same settings.
-    const isOnly = target.engine === 'flux' && assumed.length === 1
-    const own = declared.find(({ directory }) => isOnly || directory === sync.directory)
+  // A Kustomization that changes its path syncs the old one once more, with the same settings. An import lists it first.
+  const hasMoved = target.engine === 'flux' && assumed.every(({ directory }) => directory !== declared[0]?.directory)
+  const syncs = assumed.map((sync, at) => {
+    const own = declared.find(({ directory }) => (hasMoved && at === 0) || directory === sync.directory)
     return own === undefined ? sync : { ...own, directory: sync.directory }
   })
   reader.used.clear()
@@ -267,16 +262,20 @@ function buildSync(reader: ManifestReader, sync: NestedSync, file: string): Buil
 }
 
 function addUnresolved(pass: Pass, { parent, sync }: Task, { unresolved }: Build): void {
-  for (const input of unresolved)
-    pass.unresolved.push({ ...input, owner: { id: parent?.id ?? '', release: sync.release } })
+  const { release, assumedRoot } = sync
+  for (const input of unresolved) {
+    const scope = assumedRoot ? [...input.scope, `of ${assumedRoot}`] : input.scope
+    pass.unresolved.push({ ...input, scope, owner: { id: parent?.id ?? '', release, assumedRoot } })
+  }
 }
 
 /** Returns the objects that were not known yet. */
 function addObjects(pass: Pass, task: Task, build: Build, variables?: Variables): readonly ManifestObject[] {
   addUnresolved(pass, task, build)
   const added: ManifestObject[] = []
+  const hasChart = build.unresolved.some(({ installs }) => installs !== undefined)
   for (const resource of build.resources.filter(isApplied)) {
-    const object = toObject(resource, task, variables)
+    const object = apartFromOtherRoots(pass, toObject(resource, task, variables, hasChart))
     const known = pass.objects.get(object.id)
     if (known === undefined) added.push(object)
     // Generators that merge into a ConfigMap share its ID.
@@ -284,6 +283,15 @@ function addObjects(pass: Pass, task: Task, build: Build, variables?: Variables)
     pass.config.add(resource, object, variables)
   }
   return added
+}
+
+/** A root that is not in Git may override any namespace, so an object with data may not be the one that another root has. */
+function apartFromOtherRoots({ objects }: Pass, object: ManifestObject): ManifestObject {
+  const { id, body, namespace, owner } = object
+  const other = objects.get(id)?.owner
+  const isShared = other !== undefined && (other.assumedRoot ?? '') !== (owner.assumedRoot ?? '')
+  if (!isShared || namespace === '' || lossOf(body) === undefined) return object
+  return { ...object, id: `${id} of ${owner.assumedRoot ?? owner.id}` }
 }
 
 /** Records the sources that may name an object with data, and whose values are unknown. */
@@ -351,14 +359,24 @@ function isApplied({ body, via }: Resource): boolean {
   return via.length === 0 || local === undefined || local === 'false'
 }
 
-function toObject(resource: Resource, { sync, parent }: Task, variables: Variables | undefined): ManifestObject {
+function toObject(
+  resource: Resource,
+  { sync, parent }: Task,
+  variables: Variables | undefined,
+  hasChart: boolean,
+): ManifestObject {
   const { file, line, via, patches, transformers } = resource
   const body = substitute(resource.body, variables)
   const name = textAt(body, 'metadata', 'name')
   const namespace = isClusterScoped(body) ? '' : textAt(body, 'metadata', 'namespace') || sync.namespace
-  // The destinations of several root Applications are unknown, so equal names need not be the same object.
   const isPlaced = namespace === '' || textAt(body, 'metadata', 'namespace') !== '' || groupOf(body) === 'argoproj.io'
-  const root = sync.engine === 'argocd' && sync.release !== undefined && !isPlaced ? ` of ${sync.release}` : ''
+  // The destinations of several roots are unknown, so equal names need not be the same object. For Flux, the namespace says so.
+  const root = sync.assumedRoot && sync.engine !== 'flux' && !isPlaced ? ` of ${sync.assumedRoot}` : ''
+  const isTransformed =
+    resource.isApproximate === true ||
+    parent?.approximation === 'transformers' ||
+    (variables?.isApproximate === true && body !== resource.body)
+  const isAssumed = dependsOnRoot(sync, isPlaced && via.length === 0 && !hasChart)
   return {
     id: `${groupKind(body)}/${namespace}/${name}${root}`,
     kind: textAt(body, 'kind'),
@@ -371,13 +389,24 @@ function toObject(resource: Resource, { sync, parent }: Task, variables: Variabl
     patches,
     generators: resource.generator && [resource.generator],
     transformers: [...transformers, ...(parent?.transformers ?? [])],
+    approximation: isTransformed ? 'transformers' : isAssumed ? 'application' : undefined,
     owner: {
       id: parent?.id ?? '',
       engine: sync.engine,
       release: sync.release,
+      assumedRoot: sync.assumedRoot,
       namespace: sync.namespace,
       prunes: sync.prunes,
       cascades: sync.cascades,
     },
   }
+}
+
+/**
+ * True if settings of a root that is not in Git may change an object. The cluster file describes a single Flux root.
+ * @param isPlain - It names its namespace, and comes from neither a kustomization nor a chart.
+ */
+function dependsOnRoot({ engine, assumedRoot }: NestedSync, isPlain: boolean): boolean {
+  if (assumedRoot === undefined) return false
+  return engine === 'flux' ? assumedRoot !== '' : !isPlain
 }

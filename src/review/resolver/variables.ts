@@ -6,6 +6,8 @@ export interface Variables {
   readonly values: ReadonlyMap<string, string | undefined>
   /** False if a source is not in Git, and may define more. */
   readonly complete: boolean
+  /** A source is changed by a kustomize transformer or replacement that is not evaluated. */
+  readonly isApproximate: boolean
   /** Parses the result of a substitution, within the review's limits. */
   readonly parse: (text: string) => ParsedFile
 }

@@ -50,7 +50,10 @@ const CASES: readonly Case[] = [
   ['a nested Kustomization', { 'apps/ks.yaml': sync('media'), 'media/a.yaml': claim() }, { 'apps/ks.yaml': null }, ['default/media', 'default/photos']],
   ['a changed variable in a name', { 'apps/ks.yaml': sync('m', 'prune: true, postBuild: { substitute: { APP: photos } }'), 'm/a.yaml': claim('${APP}') }, { 'apps/ks.yaml': sync('m', 'prune: true, postBuild: { substitute: { APP: x } }') }, PHOTOS],
   ['a move between Kustomizations', { 'apps/ks.yaml': sync('m'), 'm/b.yaml': deployment('b'), [PVC]: claim() }, { [PVC]: null, 'm/a.yaml': claim() }, ['maybe default/photos']],
-  ['a claim in a file that became invalid', { [PVC]: claim() }, { [PVC]: 'a: [' }, []],
+  ['a claim in a file that became invalid', { [PVC]: claim() }, { [PVC]: `${claim()}a: [` }, []],
+  ['a claim that is dropped from a file that became invalid', { [PVC]: claim() }, { [PVC]: 'a: [' }, ['maybe default/photos']],
+  ['a repair that drops a claim', { [PVC]: `${claim()}a: [` }, { [PVC]: deployment('b') }, [`maybe ${PVC}`]],
+  ['a repaired kustomization', { ...LISTED, [K]: 'a: [' }, { [K]: kustomization(['web.yaml']) }, [`maybe ${K}`]],
   ['a claim in a file that only Go may be able to parse', { [PVC]: claim() }, { [PVC]: '  a: b\nc: d' }, ['maybe default/photos']],
   ['a claim below a kustomization that became invalid', LISTED, { [K]: 'a: [' }, []],
   ['a deleted invalid file that names a claim', { [PVC]: `${claim()}a: [` }, { [PVC]: null }, [`maybe ${PVC}`]],
@@ -71,7 +74,7 @@ const CASES: readonly Case[] = [
   ['an upgraded remote base', { [K]: kustomization([REMOTE]) }, { [K]: kustomization([REMOTE.replace('1.2', '1.3')]) }, []],
   ['an upgraded release URL', { [K]: kustomization(['https://a.example/v1.2.0/a.yaml']) }, { [K]: kustomization(['https://a.example/v1.3.0/a.yaml']) }, []],
   ['an edit beside a remote base and an invalid file', { [K]: kustomization([REMOTE, 'pvc.yaml', 'web.yaml']), [PVC]: `${claim()}a: [` }, { 'apps/web.yaml': deployment('web', 2) }, []],
-  ['a repaired file', { [PVC]: `${claim()}a: [` }, { [PVC]: claim() }, []],
+  ['a repaired file without data', { [PVC]: `${deployment('b')}a: [` }, { [PVC]: deployment('b') }, []],
   ['a deleted encrypted Secret', { [PVC]: 'kind: ENC[a]\nstringData: { a: b }\n' }, { [PVC]: null }, []],
 ]
 
@@ -97,6 +100,28 @@ test('names changed input that it cannot resolve, without quoting it or its cred
   const { notes } = await compare({}, { [K]: kustomization(resources), [PVC]: 'password: [hunter2' })
   expect(notes).toHaveLength(3)
   expect(notes.join()).not.toContain('hunter2')
+})
+
+test('the approval of a repair does not cover a later push that drops a claim', async () => {
+  const repairs = [`${claim()}---\n${claim('music')}`, claim()]
+  const changes = await Promise.all(repairs.map((text) => compare({ [PVC]: `${repairs[0]}a: [` }, { [PVC]: text })))
+  expect(new Set(changes.map(({ losses }) => losses[0]?.fingerprint)).size).toBe(2)
+})
+
+test.each([
+  ['spec.values.persistence.enabled', ['maybe default/db']],
+  ['spec.values.ingress.host', []],
+])('a new value that a replacement copies to %s changes the release', async (field, losses) => {
+  const source = 'source: { kind: ConfigMap, fieldPath: spec.value }'
+  const replacements = `replacements: [{ ${source}, targets: [{ select: { kind: HelmRelease }, fieldPaths: [${field}] }] }]`
+  const files = (value: string): Files => ({
+    [K]: kustomization(['db.yaml', 'map.yaml'], replacements),
+    'apps/db.yaml': release('{}'),
+    'apps/map.yaml': object('ConfigMap', 'map', `{ value: ${value} }`),
+  })
+  const changes = await compare(files('a'), files('b'))
+  expect(lossesOf(changes)).toEqual(losses)
+  expect(changes.objects.map(({ name }) => name)).toEqual(['default/db', 'default/map'])
 })
 
 describe('each engine', () => {

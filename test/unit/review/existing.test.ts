@@ -214,3 +214,60 @@ describe.each([
     expect((await review(files, { [`${path}/templates/pvc.yaml`]: null })).losses).toEqual(['default/data'])
   })
 })
+
+describe.each(['flux', 'argocd', 'fleet'])('two %s roots that are not in Git', (engine) => {
+  const inBoth = (own: Files): Files => ({
+    [SPEC]: importedSpec(engine, 'paths: [budget, music]'),
+    ...Object.fromEntries(
+      ['budget', 'music'].flatMap((path) =>
+        Object.entries({ 'web.yaml': deployment(), ...own }).map(([file, text]) => [`${path}/${file}`, text]),
+      ),
+    ),
+  })
+
+  test.each([
+    ['budget', ''],
+    ['music', ''],
+    ['budget', 'namespace: overridden'],
+    ['music', 'namespace: overridden'],
+  ])('do not hide the removal from %s of a claim that both have, with "%s"', async (path, namespace) => {
+    const { losses } = await review(inBoth({ 'pvc.yaml': claim('data', namespace) }), { [`${path}/pvc.yaml`]: null })
+    expect(losses).toContainEqual(expect.stringMatching(/\/data$/))
+  })
+
+  test('may prune a claim that moves from one to the other', async () => {
+    const text = claim('data', 'namespace: a')
+    const edits = { 'budget/pvc.yaml': null, 'music/pvc.yaml': text }
+    expect((await review({ ...inBoth({}), 'budget/pvc.yaml': text }, edits)).losses).toEqual(['maybe a/data'])
+  })
+
+  test('do not hide the removal of a remote base that both have', async () => {
+    const files = inBoth({ 'kustomization.yaml': kustomization(['https://example.org/db.yaml']) })
+    expect((await review(files, { 'budget/kustomization.yaml': kustomization([]) })).losses).toHaveLength(1)
+  })
+
+  test('need no approval for a harmless change', async () => {
+    const files = inBoth({ 'pvc.yaml': claim('data', 'namespace: a') })
+    expect((await review(files, { 'music/web.yaml': deployment('web', 2) })).losses).toEqual([])
+  })
+})
+
+test('a release takes its values from the ConfigMap of its own Flux root', async () => {
+  const values = (isEnabled: boolean): string =>
+    `${object('ConfigMap', 'values')}data: { values.yaml: 'persistence: { enabled: ${isEnabled} }' }`
+  const release = object(
+    'helm.toolkit.fluxcd.io/v2 HelmRelease',
+    'app',
+    '{ valuesFrom: [{ kind: ConfigMap, name: values }] }',
+  )
+  const files = {
+    [SPEC]: importedSpec('flux', 'paths: [budget, music]'),
+    'budget/release.yaml': release,
+    'budget/values.yaml': values(true),
+    'music/release.yaml': release,
+    'music/values.yaml': values(true),
+  }
+  expect((await review(files, { 'budget/values.yaml': values(false) })).losses).toEqual([
+    expect.stringContaining('budget'),
+  ])
+})

@@ -308,7 +308,7 @@ test('a file that becomes invalid is reported without removals, and fails the ch
     [NEW]: `${deployment('a')}---\n${object('Namespace', 'media')}`,
     [OTHER]: claim('photos', 'namespace: media'),
   }
-  expect((await review(files, { [NEW]: 'a: [' })).reviews).toMatchObject([
+  expect((await review(files, { [NEW]: `a: b: c\n${object('Namespace', 'media')}` })).reviews).toMatchObject([
     {
       objects: [],
       notes: [expect.stringContaining('is invalid at line 1')],

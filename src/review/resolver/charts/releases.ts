@@ -115,7 +115,10 @@ function valuesInObject(
     targetPath === ''
       ? valuesInText(reader, name, text)
       : valueAtKey(targetPath, quoted ?? text.trim(), quoted !== undefined)
-  return reference.kind === 'Secret' ? { ...layers, secrets: layers.values } : layers
+  const known = reference.kind === 'Secret' ? { ...layers, secrets: layers.values } : layers
+  return config.isApproximate(reference)
+    ? concatLayers([known, unreadValues(`${name}, as kustomize changes it`)])
+    : known
 }
 
 /** Sources in this repository are left out, because their directories are followed. */
