@@ -1,6 +1,7 @@
+// Decides what a rollout has to watch. Each row of `RULES` is one way in which a commit reaches the cluster.
 import { canonical } from '../../core/base/canonical.ts'
 import { records, textAt, valueAt } from '../../core/base/records.ts'
-import { groupKind } from '../../core/gitops/documents.ts'
+import { groupKind, isSameJson } from '../../core/gitops/documents.ts'
 import { WORKLOAD_KINDS } from '../../core/health/workload.ts'
 import {
   type ObjectName,
@@ -8,19 +9,69 @@ import {
   ROLLOUT_LIMITS,
   type RolloutScope,
   type ScopeObject,
-  type ScopeUnit,
 } from '../../core/model/rollout.ts'
 import type { EngineName } from '../../core/spec/cluster-spec.ts'
-import type { ManifestObject, Owner, ResolvedManifests, UnresolvedInput } from '../resolver/model.ts'
+import type { ManifestObject, ResolvedManifests, UnresolvedInput } from '../resolver/model.ts'
 import { hasSameContent } from './changes.ts'
+import { type Applier, byId, nameOf, type UnitMarks, UnitTable } from './scope-units.ts'
 
-const UNIT_KINDS: Readonly<Record<EngineName, readonly string[]>> = {
-  flux: ['Kustomization.kustomize.toolkit.fluxcd.io', 'HelmRelease.helm.toolkit.fluxcd.io'],
-  argocd: ['Application.argoproj.io'],
-  fleet: ['GitRepo.fleet.cattle.io'],
+/** The two sides of a commit, indexed for the rules. */
+interface Comparison {
+  readonly before: ResolvedManifests
+  readonly after: ResolvedManifests
+  readonly old: ReadonlyMap<string, ManifestObject>
+  readonly now: ReadonlyMap<string, ManifestObject>
+  /** The objects that are new or different. */
+  readonly edited: ReadonlySet<ManifestObject>
+  /** The ConfigMaps and Secrets among them. */
+  readonly editedConfiguration: readonly ManifestObject[]
+  /** The keys of the Flux sources among them that name another chart or version. */
+  readonly repointedSources: ReadonlySet<string>
+  /** The inputs with unknown objects that only one side has in this form. */
+  readonly newInputs: readonly UnresolvedInput[]
+  readonly goneInputs: readonly UnresolvedInput[]
 }
 
-type Applier = Pick<Owner, 'id' | 'release'>
+/** What a rule adds to the scope: the unit that applies something, and the object if it can be named. */
+interface Finding {
+  readonly owner: Applier | undefined
+  readonly marks?: UnitMarks
+  readonly object?: Omit<ScopeObject, 'unit'> | undefined
+  /** The manifest after the commit, which may be a unit itself. */
+  readonly manifest?: ManifestObject
+}
+
+type Rule = (comparison: Comparison) => readonly Finding[]
+
+function rule<T>(
+  among: (comparison: Comparison) => readonly T[],
+  when: (item: T, comparison: Comparison) => boolean,
+  finding: (item: T, comparison: Comparison) => Finding,
+): Rule {
+  return (comparison) =>
+    among(comparison)
+      .filter((item) => when(item, comparison))
+      .map((item) => finding(item, comparison))
+}
+
+const currentObjects = ({ after }: Comparison): readonly ManifestObject[] => after.objects
+const untouchedObjects = ({ after, edited }: Comparison): readonly ManifestObject[] =>
+  after.objects.filter((object) => !edited.has(object))
+const previousObjects = ({ before }: Comparison): readonly ManifestObject[] => before.objects
+const newInputs = (comparison: Comparison): readonly UnresolvedInput[] => comparison.newInputs
+const goneInputs = (comparison: Comparison): readonly UnresolvedInput[] => comparison.goneInputs
+
+/** Where to look, the condition, and what is then watched. */
+const RULES: readonly Rule[] = [
+  rule(currentObjects, isEdited, changedObject),
+  rule(untouchedObjects, readsEditedConfiguration, changedObject),
+  rule(untouchedObjects, getsAnotherChart, changedObject),
+  rule(newInputs, isBroken, invalidUnit),
+  rule(newInputs, hidesObjects, opaqueUnit),
+  rule(goneInputs, hidesObjects, opaqueUnit),
+  rule(goneInputs, isRepaired, plainUnit),
+  rule(previousObjects, isRemoved, removedObject),
+]
 
 /** The units and objects that differ between two resolutions, or `undefined` if none does. */
 export function changedScope(
@@ -29,176 +80,134 @@ export function changedScope(
   before: ResolvedManifests,
   after: ResolvedManifests,
 ): RolloutScope | undefined {
-  const [old, now] = [byId(before), byId(after)]
-  const inputs = changedInputs(before, after)
-  const broken = inputs.filter(isBroken)
+  const comparison = compare(before, after)
+  const units = new UnitTable(engine, root, after, comparison)
+  const objects: ScopeObject[] = []
+  for (const { owner, marks, object, manifest } of RULES.flatMap((apply) => apply(comparison))) {
+    const unit = units.addApplier(owner, marks)
+    if (object !== undefined) objects.push({ ...object, unit })
+    if (manifest !== undefined) units.addIfUnit(manifest)
+  }
+  return units.list.length === 0 ? undefined : limited({ engine, units: units.list, objects })
+}
+
+function compare(before: ResolvedManifests, after: ResolvedManifests): Comparison {
+  const old = byId(before)
   const edited = after.objects.filter((object) => {
     const previous = old.get(object.id)
     return previous === undefined || !hasSameContent(previous, object)
   })
-  const changed = new Set([...edited, ...dependents(edited, after.objects, old)])
-  const units = new UnitTable(engine, root, after, old)
-  const objects: ScopeObject[] = []
-  for (const object of changed) {
-    const isNamed = !object.id.includes('${') && object.transformers.length === 0
-    const unit = units.applying(object.owner, { opaque: !isNamed && isWorkload(object) })
-    if (isNamed) objects.push({ ...nameOf(object), unit, ...kept(old.get(object.id), object) })
-    if (units.isUnit(object)) units.changed(object)
+  const isRepointed = (source: ManifestObject): boolean =>
+    source.id.includes('.source.toolkit.fluxcd.io/') && !isSameJson(chartOf(source), chartOf(old.get(source.id)))
+  return {
+    before,
+    after,
+    old,
+    now: byId(after),
+    edited: new Set(edited),
+    editedConfiguration: edited.filter(({ kind }) => kind === 'ConfigMap' || kind === 'Secret'),
+    repointedSources: new Set(edited.filter(isRepointed).map(objectKey)),
+    newInputs: inputsOnlyIn(after, before),
+    goneInputs: inputsOnlyIn(before, after),
   }
-  for (const input of inputs)
-    units.applying(input.owner ?? { id: '' }, broken.includes(input) ? { invalid: true } : { opaque: true })
-  // A repair counts even if it leaves the objects as they were.
-  const stillBroken = new Set(after.unresolved.filter(isBroken).map(({ name }) => name))
-  for (const input of before.unresolved)
-    if (isBroken(input) && !stillBroken.has(input.name)) units.applying(input.owner ?? { id: '' })
-  for (const object of before.objects.filter(({ id }) => !now.has(id))) {
-    // The objects of a directory that no longer builds are not removed.
-    const isHidden = broken.some(({ owner }) => owner?.id === object.owner.id)
-    if (!isHidden) objects.push({ ...nameOf(object), unit: units.applying(object.owner), removed: true })
-  }
-  if (units.list.length === 0) return undefined
-  return limited({ engine, units: units.list, objects })
 }
 
-const byId = ({ objects }: ResolvedManifests): ReadonlyMap<string, ManifestObject> =>
-  new Map(objects.map((object) => [object.id, object]))
-const nameOf = ({ kind, namespace, name }: ObjectName): ObjectName => ({
-  kind: kind.slice(0, 63),
-  namespace: namespace.slice(0, 253),
-  name: name.slice(0, 253),
-})
-const isWorkload = ({ body, kind }: ManifestObject): boolean =>
-  WORKLOAD_KINDS.includes(kind) && groupKind(body) === `${kind}.apps`
+const chartOf = (source: ManifestObject | undefined): readonly unknown[] =>
+  ['url', 'ref', 'chart', 'version'].map((field) => valueAt(source?.body, 'spec', field))
 
-function kept(previous: ManifestObject | undefined, object: ManifestObject): Pick<ScopeObject, 'keeps'> {
-  // A patch may change what the body does not show.
-  if (previous === undefined || !isWorkload(object) || previous.patches.join() !== object.patches.join()) return {}
-  const isSame = (part: (template: unknown) => unknown): boolean =>
-    new Set([previous, object].map(({ body }) => canonical(part(valueAt(body, 'spec', 'template')) ?? null))).size === 1
-  if (isSame((template) => template)) return { keeps: 'pods' }
-  const images = (template: unknown): readonly string[] =>
-    ['initContainers', 'containers'].flatMap((field) =>
-      records(valueAt(template, 'spec', field)).map((container) => textAt(container, 'image')),
-    )
-  return isSame(images) ? { keeps: 'images' } : {}
-}
-
-/** Input that is new, different or gone, and whose objects cannot be listed. */
-function changedInputs(before: ResolvedManifests, after: ResolvedManifests): readonly UnresolvedInput[] {
+function inputsOnlyIn(one: ResolvedManifests, other: ResolvedManifests): readonly UnresolvedInput[] {
   const keyOf = ({ name, scope, revision, owner }: UnresolvedInput): string =>
     canonical([name, scope, revision, owner?.id])
-  const [old, now] = [new Set(before.unresolved.map(keyOf)), new Set(after.unresolved.map(keyOf))]
-  const gone = before.unresolved.filter((input) => !now.has(keyOf(input)) && !isBroken(input))
-  return [...after.unresolved.filter((input) => !old.has(keyOf(input))), ...gone]
+  const known = new Set(other.unresolved.map(keyOf))
+  return one.unresolved.filter((input) => !known.has(keyOf(input)))
 }
 
-const isBroken = ({ reason }: UnresolvedInput): boolean => reason === 'invalid' || reason === 'missing'
+// Conditions
 
-/**
- * Objects that follow a changed one without changing themselves: workloads that read a ConfigMap or Secret, which get new pods
- * from a generator's name suffix or a reloader, and releases whose chart source has another version.
- */
-function dependents(
-  edited: readonly ManifestObject[],
-  all: readonly ManifestObject[],
-  old: ReadonlyMap<string, ManifestObject>,
-): readonly ManifestObject[] {
-  const configuration = edited.filter(({ kind }) => kind === 'ConfigMap' || kind === 'Secret')
-  const chartOf = (source: ManifestObject | undefined): string =>
-    canonical(['url', 'ref', 'chart', 'version'].map((field) => valueAt(source?.body, 'spec', field) ?? null))
-  const isOtherChart = (source: ManifestObject): boolean =>
-    source.id.includes('.source.toolkit.fluxcd.io/') && chartOf(source) !== chartOf(old.get(source.id))
-  const sources = new Set(edited.filter(isOtherChart).map(objectKey))
-  return all.filter((object) => {
-    const { body, namespace } = object
-    const reference = (field: string): string => textAt(body, 'spec', 'chartRef', field)
-    if (object.kind === 'HelmRelease')
-      return sources.has(
-        objectKey({ kind: reference('kind'), namespace: reference('namespace') || namespace, name: reference('name') }),
-      )
-    const near = isWorkload(object) ? configuration.filter((one) => one.namespace === namespace) : []
-    const template = near.length === 0 ? '' : canonical(body['spec'] ?? null)
-    const names = [...template.matchAll(CONFIG_REFERENCE)].map(([, name]) => name)
-    return near.some(({ name }) => names.includes(name))
-  })
+function isEdited(object: ManifestObject, { edited }: Comparison): boolean {
+  return edited.has(object)
 }
 
 /** Where a pod template, as canonical JSON, names a ConfigMap or Secret: in a volume, `env` or `envFrom`. */
 const CONFIG_REFERENCE =
   /(?:"secretName"|"(?:configMap|secret)(?:Ref|KeyRef)?":\{(?:[^{}]|\{[^{}]*\})*?"name"):"([^"]*)"/g
 
-/** Collects the units that a change touches. */
-class UnitTable {
-  readonly list: ScopeUnit[] = []
-  readonly #indexes = new Map<string, number>()
-  readonly #engine: EngineName
-  readonly #root: ObjectName
-  readonly #now: ReadonlyMap<string, ManifestObject>
-  readonly #old: ReadonlyMap<string, ManifestObject>
-  /** The owners of anything that was read from the repository, with their Fleet bundles. */
-  readonly #owners: ReadonlySet<string>
+/** Such a workload gets new pods from a generator's name suffix or from a reloader. */
+function readsEditedConfiguration(object: ManifestObject, { editedConfiguration }: Comparison): boolean {
+  const near = editedConfiguration.filter(({ namespace }) => namespace === object.namespace)
+  if (near.length === 0 || !isWorkload(object)) return false
+  const names = [...canonical(object.body['spec'] ?? null).matchAll(CONFIG_REFERENCE)].map(([, name]) => name)
+  return near.some(({ name }) => names.includes(name))
+}
 
-  constructor(
-    engine: EngineName,
-    root: ObjectName,
-    after: ResolvedManifests,
-    old: ReadonlyMap<string, ManifestObject>,
-  ) {
-    this.#engine = engine
-    this.#root = root
-    this.#now = byId(after)
-    this.#old = old
-    const owners = [...after.objects, ...after.unresolved].flatMap(({ owner }) => owner ?? [])
-    this.#owners = new Set(owners.flatMap(({ id, release }) => [id, `${id} ${release}`]))
-  }
+function getsAnotherChart({ kind, body, namespace }: ManifestObject, { repointedSources }: Comparison): boolean {
+  if (kind !== 'HelmRelease') return false
+  const field = (key: string): string => textAt(body, 'spec', 'chartRef', key)
+  return repointedSources.has(
+    objectKey({ kind: field('kind'), namespace: field('namespace') || namespace, name: field('name') }),
+  )
+}
 
-  isUnit({ body }: ManifestObject): boolean {
-    return UNIT_KINDS[this.#engine].includes(groupKind(body))
-  }
+function isBroken({ reason }: UnresolvedInput): boolean {
+  return reason === 'invalid' || reason === 'missing'
+}
 
-  /** The index of the nearest unit that still exists above an object. */
-  applying(owner: Applier, marks: Partial<ScopeUnit> = {}): number {
-    const object = this.#now.get(owner.id)
-    if (object !== undefined && object.kind === 'HelmRelease') return this.#add(object, undefined, { indirect: true })
-    const isRoot = owner.id === ''
-    const bundle =
-      this.#engine === 'fleet' && this.#owners.has(`${owner.id} ${owner.release}`) ? owner.release : undefined
-    if (isRoot || (object !== undefined && this.isUnit(object))) return this.#add(object, bundle, marks)
-    return this.applying((object ?? this.#old.get(owner.id))?.owner ?? { id: '' })
-  }
+/** A chart, a remote base or the like, whose objects cannot be listed. */
+function hidesObjects(input: UnresolvedInput): boolean {
+  return !isBroken(input)
+}
 
-  /** Records a unit whose own manifest, chart or values have changed. */
-  changed(object: ManifestObject): void {
-    const previous = this.#old.get(object.id)
-    const isSame = previous !== undefined && hasSameContent({ ...previous, charts: [] }, { ...object, charts: [] })
-    const isRoot = objectKey(object) === objectKey(this.#root)
-    const parent = isRoot ? undefined : this.applying(object.owner)
-    this.#add(object, undefined, {
-      ...(parent !== undefined && { parent }),
-      // Argo CD names the commit of a values file among its revisions. helm-controller names nothing.
-      ...(object.kind === 'HelmRelease' && { indirect: isSame || undefined }),
-      ...(isSame && object.kind === 'Application' && { followsGit: true }),
-      // The workloads of a directory in this repository are compared one by one.
-      opaque: object.charts !== undefined || (!isRoot && !this.#owners.has(object.id)),
-    })
-  }
+/** A repair counts even if it leaves the objects as they were. */
+function isRepaired(input: UnresolvedInput, { after }: Comparison): boolean {
+  return isBroken(input) && !after.unresolved.some((one) => one.name === input.name && isBroken(one))
+}
 
-  #add(object: ManifestObject | undefined, bundle: string | undefined, marks: Partial<ScopeUnit>): number {
-    const name = nameOf(object ?? this.#root)
-    const key = `${objectKey(name)} ${bundle}`
-    const index = this.#indexes.get(key) ?? this.list.length
-    const isRelease = name.kind === 'HelmRelease'
-    const isRoot = objectKey(name) === objectKey(this.#root)
-    const known = this.list[index] ?? {
-      ...name,
-      ...(bundle !== undefined && { bundle: bundle.slice(0, ROLLOUT_LIMITS.name) }),
-      followsGit: !isRelease && (isRoot || this.#owners.has(object?.id ?? '')),
-      opaque: isRelease,
-    }
-    this.#indexes.set(key, index)
-    this.list[index] = { ...known, ...marks, opaque: known.opaque || marks.opaque === true }
-    return index
-  }
+/** The objects of a directory that no longer builds are not removed. */
+function isRemoved({ id, owner }: ManifestObject, comparison: Comparison): boolean {
+  const breaksOwner = (input: UnresolvedInput): boolean => isBroken(input) && input.owner?.id === owner.id
+  return !comparison.now.has(id) && !comparison.newInputs.some(breaksOwner)
+}
+
+// Findings
+
+/** A variable or a transformer may give it another name. Then all workloads of its unit are watched in its place. */
+function changedObject(manifest: ManifestObject, { old }: Comparison): Finding {
+  const { id, owner, transformers } = manifest
+  const hasKnownName = !id.includes('${') && transformers.length === 0
+  if (!hasKnownName) return { owner, manifest, marks: { opaque: isWorkload(manifest) } }
+  return { owner, manifest, object: { ...nameOf(manifest), ...kept(old.get(id), manifest) } }
+}
+
+function removedObject(manifest: ManifestObject): Finding {
+  return { owner: manifest.owner, object: { ...nameOf(manifest), removed: true } }
+}
+
+function invalidUnit({ owner }: UnresolvedInput): Finding {
+  return { owner, marks: { invalid: true } }
+}
+
+function opaqueUnit({ owner }: UnresolvedInput): Finding {
+  return { owner, marks: { opaque: true } }
+}
+
+function plainUnit({ owner }: UnresolvedInput): Finding {
+  return { owner }
+}
+
+const isWorkload = ({ body, kind }: ManifestObject): boolean =>
+  WORKLOAD_KINDS.includes(kind) && groupKind(body) === `${kind}.apps`
+
+const podTemplate = ({ body }: ManifestObject): unknown => valueAt(body, 'spec', 'template')
+const images = (workload: ManifestObject): readonly string[] =>
+  ['initContainers', 'containers'].flatMap((field) =>
+    records(valueAt(podTemplate(workload), 'spec', field)).map((container) => textAt(container, 'image')),
+  )
+
+function kept(previous: ManifestObject | undefined, object: ManifestObject): Pick<ScopeObject, 'keeps'> {
+  // A patch may change what the body does not show.
+  if (previous === undefined || !isWorkload(object) || !isSameJson(previous.patches, object.patches)) return {}
+  if (isSameJson(podTemplate(previous), podTemplate(object))) return { keeps: 'pods' }
+  return isSameJson(images(previous), images(object)) ? { keeps: 'images' } : {}
 }
 
 /** Keeps what is judged. Other objects only help to find the commit that an error is about. */
