@@ -11,6 +11,8 @@ const CALLS: { readonly [Name in Call]: true } = {
   createRepo: true,
   fork: true,
   grant: true,
+  protect: true,
+  lock: true,
   archive: true,
   deleteRepo: true,
   commit: true,

@@ -166,7 +166,12 @@ export interface SimForge extends AsyncDisposable {
   createRepo(fullName: string, files: Files, options?: { readonly private?: boolean }): Promise<SimRepo>
   /** Forks a repository into the user's account, where the app is not installed. */
   fork(fullName: string, login: string): Promise<SimRepo>
+  /** `login` may also be the app's user. */
   grant(fullName: string, login: string, role: Role): Promise<void>
+  /** Protects the default branch: no one may push to it, and merging needs this role. */
+  protect(fullName: string, merge: Role): Promise<void>
+  /** Locks a pull request's conversation. GitHub then refuses the app's comments; GitLab lets members comment. */
+  lock(fullName: string, number: number, locked: boolean): Promise<void>
   /** Makes a repository read-only. */
   archive(fullName: string): Promise<void>
   /** Deletes a repository. Pull requests opened from it remain, without a head repository. */

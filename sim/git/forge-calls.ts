@@ -2,7 +2,7 @@ import type { FaultPlan } from '../faults.ts'
 import type { ForgeFault, SimComment, SimDeployKey, SimForge, SimPullRequest, SimRepo } from '../forge.ts'
 import type { Deliveries } from './deliveries.ts'
 import type { Account } from './account.ts'
-import { atLeast, fullName, type Repository } from './hosted-repository.ts'
+import { fullName, isProtected, mayMerge, type Repository } from './hosted-repository.ts'
 import type { Hosting } from './hosting.ts'
 import type { Comment, PullRequest } from './hosted-repository.ts'
 import { parsePublicKey, publicKeyLine } from './public-key.ts'
@@ -94,14 +94,21 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
     async grant(name, login, role) {
       findRepository(hosting, name).roles.set(personNamed(hosting, login).id, role)
     },
+    async protect(name, merge) {
+      findRepository(hosting, name).protection = { merge }
+    },
+    async lock(name, number, locked) {
+      pullNumbered(hosting, name, number).locked = locked
+    },
     async archive(name) {
       findRepository(hosting, name).archived = true
     },
     async deleteRepo(name) {
       hosting.deleteRepository(findRepository(hosting, name))
     },
-    commit(name, { branch, files, author, message = `Update ${branch}` }) {
+    async commit(name, { branch, files, author, message = `Update ${branch}` }) {
       const repository = findRepository(hosting, name)
+      if (isProtected(repository, branch)) throw new Error(`${branch} of ${name} is protected`)
       return hosting.commitFiles(repository, { branch, files, message, author: personNamed(hosting, author) })
     },
     async openPullRequest(name, { branch, files, title, author, body = null, from = name }) {
@@ -133,7 +140,7 @@ export function forgeCalls(parts: ForgeParts): SharedCalls {
     async merge(name, number, login, method = 'merge') {
       const pull = pullNumbered(hosting, name, number)
       const person = personNamed(hosting, login)
-      if (!atLeast(hosting.role(pull.repository, person), 'write'))
+      if (!mayMerge(pull.repository, pull.baseBranch, hosting.role(pull.repository, person)))
         throw new Error(`${login} may not merge ${name}#${number}`)
       const merged = await hosting.mergePullRequest(pull, person, { method, message: parts.mergeMessage(pull) })
       if ('refused' in merged) throw new Error(`${name}#${number} was not merged: ${merged.refused}`)

@@ -21,6 +21,8 @@ export interface Repository {
   readonly private: boolean
   archived: boolean
   readonly defaultBranch: string
+  /** Set if the default branch is protected: no one may push to it, and merging needs this role. */
+  protection?: { readonly merge: Role }
   readonly git: GitRepository
   readonly parent: Repository | undefined
   readonly roles: Map<number, Role>
@@ -86,6 +88,7 @@ export interface PullRequest {
   closedAt: string | undefined
   readonly createdAt: string
   updatedAt: string
+  locked?: boolean
   comments: Comment[]
   reviews: Review[]
   versions: PullRequestVersion[]
@@ -95,6 +98,14 @@ const ROLES: readonly Role[] = ['none', 'read', 'triage', 'write', 'maintain', '
 
 export function atLeast(role: Role, needed: Role): boolean {
   return ROLES.indexOf(role) >= ROLES.indexOf(needed)
+}
+
+export function isProtected({ protection, defaultBranch }: Repository, branch: string): boolean {
+  return protection !== undefined && branch === defaultBranch
+}
+
+export function mayMerge(repository: Repository, branch: string, role: Role): boolean {
+  return atLeast(role, (isProtected(repository, branch) && repository.protection?.merge) || 'write')
 }
 
 export function fullName({ owner, name }: Repository): string {

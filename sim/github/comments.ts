@@ -88,6 +88,9 @@ export function commentRoutes(world: GithubWorld): Hono {
     })
     .post('/repos/:owner/:repo/issues/:number/comments', async (context) => {
       const pull = pullRequestOf(context, repositoryFor(context, world, AREAS, 'write'))
+      // As recorded in renovatebot/renovate#6215.
+      if (pull.locked && actorOf(context, world).kind === 'bot')
+        throw new ApiError(403, 'Unable to create comment because issue is locked.')
       const comment = hosting.addComment(pull, actorOf(context, world), await commentBody(context))
       return context.json(commentJson(world, pull, comment), 201)
     })

@@ -1,6 +1,6 @@
 import { Hono } from 'hono'
 import * as z from 'zod'
-import { fullName, type Repository } from '../git/hosted-repository.ts'
+import { fullName, isProtected, type Repository } from '../git/hosted-repository.ts'
 import type { CommitObject } from '../git/git-objects.ts'
 import { NO_COMMIT, type TreeChange } from '../git/repository.ts'
 import { bodyOf } from './body.ts'
@@ -201,6 +201,8 @@ export function gitDataRoutes(world: GithubWorld): Hono {
       const before = repository.git.refs(ref).get(ref)
       if (before === undefined) throw new ApiError(422, 'Reference does not exist')
       if ((await repository.git.objectType(sha)) !== 'commit') throw new ApiError(422, 'Object does not exist')
+      if (isProtected(repository, ref.replace('refs/heads/', '')))
+        throw new ApiError(422, 'Changes must be made through a pull request.')
       if (!force && !(await repository.git.isAncestor(before, sha)))
         throw new ApiError(422, 'Update is not a fast forward')
       if (

@@ -1,7 +1,14 @@
 import { Hono, type Context } from 'hono'
 import * as z from 'zod'
 import type { Account } from '../git/account.ts'
-import { beforeMergeIsRecorded, atLeast, fullName, type Repository } from '../git/hosted-repository.ts'
+import {
+  beforeMergeIsRecorded,
+  atLeast,
+  fullName,
+  isProtected,
+  mayMerge,
+  type Repository,
+} from '../git/hosted-repository.ts'
 import type { PullRequest, Review } from '../git/hosted-repository.ts'
 import { accountJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
@@ -74,7 +81,7 @@ function pullListJson(world: GithubWorld, pull: PullRequest) {
     statuses_url: statuses,
     number: pull.number,
     state: pull.state === 'open' ? 'open' : 'closed',
-    locked: false,
+    locked: pull.locked === true,
     active_lock_reason: null,
     title: pull.title,
     user: accountJson(world, pull.author),
@@ -294,6 +301,11 @@ export function pullRequestRoutes(world: GithubWorld): Hono {
     .put('/repos/:owner/:repo/pulls/:number/merge', async (context) => {
       const pull = pullRequestOf(context, repositoryFor(context, world, 'contents', 'write'))
       const request = (await bodyOf(context, MergeRequest, 'PullRequest')) ?? { merge_method: 'merge' as const }
+      if (
+        isProtected(pull.repository, pull.baseBranch) &&
+        !mayMerge(pull.repository, pull.baseBranch, hosting.role(pull.repository, actorOf(context, world)))
+      )
+        throw new ApiError(405, "You're not authorized to push to this branch.")
       const title = request.commit_title ?? mergeMessage(pull)
       const merged = await hosting.mergePullRequest(pull, actorOf(context, world), {
         method: request.merge_method,

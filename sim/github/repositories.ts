@@ -1,7 +1,7 @@
 import { Hono } from 'hono'
 import * as z from 'zod'
 import type { Role } from '../forge.ts'
-import { fullName, type Repository } from '../git/hosted-repository.ts'
+import { fullName, isProtected, type Repository } from '../git/hosted-repository.ts'
 import { accountJson } from './accounts.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, callerOf, repositoryFor } from './caller.ts'
@@ -143,7 +143,7 @@ export function repositoryRoutes(world: GithubWorld): Hono {
         pageOf(context, branches).map(({ name, sha }) => ({
           name,
           commit: { sha, url: `${world.url}/repos/${fullName(repository)}/commits/${sha}` },
-          protected: false,
+          protected: isProtected(repository, name),
         })),
       )
     })
@@ -157,7 +157,7 @@ export function repositoryRoutes(world: GithubWorld): Hono {
         name,
         commit: await commitJson(world, repository, sha),
         _links: { self, html: `${world.url}/${fullName(repository)}/tree/${name}` },
-        protected: false,
+        protected: isProtected(repository, name),
         protection: { enabled: false, required_status_checks: { enforcement_level: 'off', contexts: [], checks: [] } },
         protection_url: `${self}/protection`,
       })

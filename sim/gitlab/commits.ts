@@ -1,6 +1,6 @@
 import { Hono } from 'hono'
 import * as z from 'zod'
-import { fullName, type Repository } from '../git/hosted-repository.ts'
+import { fullName, isProtected, type Repository } from '../git/hosted-repository.ts'
 import type { CommitObject, FileChange } from '../git/git-objects.ts'
 import { NO_COMMIT, type TreeChange } from '../git/repository.ts'
 import { bodyOf, Flag } from './body.ts'
@@ -150,6 +150,9 @@ export function commitRoutes(world: GitlabWorld): Hono {
     .post('/projects/:id/repository/commits', async (context) => {
       const repository = projectFor(context, world, 'write')
       const request = await bodyOf(context, NewCommit)
+      // `authorize_push_to_branch!` in lib/api/commits.rb.
+      if (isProtected(repository, request.branch))
+        throw new ApiError(403, '403 Forbidden - You are not allowed to push into this branch')
       const ref = `refs/heads/${request.branch}`
       const existing = await repository.git.objectId(ref)
       const starts = request.start_branch ?? request.start_sha

@@ -1,6 +1,6 @@
 import { Hono, type Context } from 'hono'
 import * as z from 'zod'
-import { atLeast, beforeMergeIsRecorded, fullName, type Repository } from '../git/hosted-repository.ts'
+import { atLeast, beforeMergeIsRecorded, fullName, mayMerge, type Repository } from '../git/hosted-repository.ts'
 import type { PullRequest } from '../git/hosted-repository.ts'
 import { bodyOf, Flag } from './body.ts'
 import { actorOf, callerOf, projectFor, findProject } from './caller.ts'
@@ -91,7 +91,7 @@ async function listedJson(world: GitlabWorld, pull: PullRequest) {
     // A fast-forward has no merge commit, and an automatic rebase leaves `sha` as it was (`from_source_branch.rb`).
     merge_commit_sha: pull.merge?.method === 'rebase' ? null : (pull.merge?.sha ?? null),
     squash_commit_sha: null,
-    discussion_locked: null,
+    discussion_locked: pull.locked ?? null,
     should_remove_source_branch: null,
     force_remove_source_branch: null,
     prepared_at: withMilliseconds(pull.createdAt),
@@ -133,7 +133,7 @@ async function mergeRequestJson(world: GitlabWorld, pull: PullRequest, context: 
     diff_refs: { base_sha: base, head_sha: tip, start_sha: version?.start },
     merge_error: null,
     first_contribution: false,
-    user: { can_merge: atLeast(world.hosting.role(pull.repository, account), 'write') },
+    user: { can_merge: mayMerge(pull.repository, pull.baseBranch, world.hosting.role(pull.repository, account)) },
   }
 }
 
@@ -248,7 +248,8 @@ export function mergeRequestRoutes(world: GitlabWorld): Hono {
     .put('/projects/:id/merge_requests/:iid/merge', async (context) => {
       const pull = mergeRequestOf(context, projectFor(context, world, 'read'))
       const actor = actorOf(context, world)
-      if (!atLeast(hosting.role(pull.repository, actor), 'write')) throw new ApiError(401, '401 Unauthorized')
+      if (!mayMerge(pull.repository, pull.baseBranch, hosting.role(pull.repository, actor)))
+        throw new ApiError(401, '401 Unauthorized')
       const { sha, squash, merge_commit_message } = await bodyOf(context, Merge)
       const merged = await hosting.mergePullRequest(pull, actor, {
         method: squash ? 'squash' : 'merge',

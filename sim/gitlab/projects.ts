@@ -1,6 +1,6 @@
 import { Hono } from 'hono'
 import * as z from 'zod'
-import { fullName, type Repository } from '../git/hosted-repository.ts'
+import { fullName, isProtected, mayMerge, type Repository } from '../git/hosted-repository.ts'
 import { bodyOf } from './body.ts'
 import { accessLevel, actorOf, callerOf, projectFor } from './caller.ts'
 import { commitJson } from './commits.ts'
@@ -94,8 +94,8 @@ export function projectRoutes(world: GitlabWorld): Hono {
     merged: false,
     protected: name === repository.defaultBranch,
     developers_can_push: false,
-    developers_can_merge: true,
-    can_push: true,
+    developers_can_merge: mayMerge(repository, name, 'write'),
+    can_push: !isProtected(repository, name),
     default: name === repository.defaultBranch,
     web_url: `${world.url}/${fullName(repository)}/-/tree/${name}`,
   })
@@ -172,8 +172,12 @@ export function projectRoutes(world: GitlabWorld): Hono {
           {
             id: repository.id,
             name: repository.defaultBranch,
-            push_access_levels: [level(40, 'Maintainers')],
-            merge_access_levels: [level(30, 'Developers + Maintainers')],
+            push_access_levels: [repository.protection ? level(0, 'No one') : level(40, 'Maintainers')],
+            merge_access_levels: [
+              mayMerge(repository, repository.defaultBranch, 'write')
+                ? level(30, 'Developers + Maintainers')
+                : level(40, 'Maintainers'),
+            ],
             allow_force_push: false,
             code_owner_approval_required: false,
           },

@@ -1,11 +1,11 @@
 import { Hono } from 'hono'
 import * as z from 'zod'
-import type { Repository } from '../git/hosted-repository.ts'
+import { mayMerge, type Repository } from '../git/hosted-repository.ts'
 import { bodyOf } from './body.ts'
 import { actorOf, projectFor } from './caller.ts'
 import { pageOf } from './page.ts'
 import { createPipeline, newestPipeline } from './pipelines.ts'
-import { notFound, ApiError } from './errors.ts'
+import { forbidden, notFound, ApiError } from './errors.ts'
 import { userJson } from './users.ts'
 import { withMilliseconds, type CommitStatus, type GitlabWorld } from './world.ts'
 
@@ -79,6 +79,9 @@ export function statusRoutes(world: GitlabWorld): Hono {
       }
       const now = hosting.now()
       const pipeline = known ?? createPipeline(world, { repository, sha, ref, source: 'external' })
+      // `Ci::CreateCommitStatusService` creates the pipeline, and then requires `update_pipeline`. `Ci::PipelinePolicy` denies
+      // that to a user who may neither push nor merge to its branch.
+      if (!mayMerge(repository, pipeline.ref, hosting.role(repository, actorOf(context, world)))) throw forbidden()
       const open = world.statuses.findLast(
         (status) => status.pipeline === pipeline && status.name === name && !isFinished(status.state),
       )

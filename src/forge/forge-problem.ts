@@ -1,5 +1,5 @@
 import { FORGES, type HostedForgeName } from '../core/model/forges.ts'
-import { DeferredProblem, Problem } from '../core/base/problem.ts'
+import { DeferredProblem, Problem, type ProblemFields } from '../core/base/problem.ts'
 import { redactStart } from '../secrets/redact.ts'
 
 /** The relevant parts of an error from a forge's HTTP client. */
@@ -64,6 +64,14 @@ export function forgeProblem(name: HostedForgeName, operation: string, failure: 
     )
   // A conflict comes from a concurrent operation, so it is transient.
   return new Problem({ code: 'forge.refused', what, retry: status === 409 ? 'later' : 'never' }, options)
+}
+
+/** A rejection handler for a request whose 403 has a known cause, which it names in place of the general remedy. */
+export function explainForbidden(cure: Pick<ProblemFields, 'remedy' | 'retry'>): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof Problem) || error.code !== 'forge.forbidden') throw error
+    throw new Problem({ ...error.toJSON(), ...cure }, { cause: error.cause })
+  }
 }
 
 /** Attempts for an idempotent request, and the delays between them. */

@@ -56,6 +56,8 @@ export type Topic = 'plan' | 'run' | `reply-${string}` | `rollout-${string}`
 export interface Check {
   readonly name: string
   readonly commit: string
+  /** For a check without a pull request. GitLab would otherwise take the first branch that contains the commit. */
+  readonly branch?: string
   /** `neutral` can satisfy a required check, so it is only for commits that are already merged. */
   readonly state: 'pending' | 'success' | 'failure' | 'action-required' | 'neutral'
   readonly title: string

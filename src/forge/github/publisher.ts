@@ -12,7 +12,7 @@ import type {
 } from '../../ports/forge.ts'
 import { pullOf } from './reader.ts'
 import { ensureBranch } from '../ensure-branch.ts'
-import { ensureExists, withRetry } from '../forge-problem.ts'
+import { ensureExists, explainForbidden, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import type { GithubClient, ResolvedRepo } from './client.ts'
 
@@ -30,6 +30,13 @@ const DESCRIPTION_LIMIT = 140
 const DEPLOYMENT_STATES: Readonly<
   Record<DeploymentState, 'queued' | 'in_progress' | 'success' | 'failure' | 'inactive'>
 > = { queued: 'queued', 'in-progress': 'in_progress', success: 'success', failure: 'failure', inactive: 'inactive' }
+
+/** An app's write permission does not let it comment on a locked conversation. */
+const explainComment = explainForbidden({
+  remedy:
+    "GitHub refuses the comment. Unlock the pull request's conversation, or give the app write access to Pull requests.",
+  retry: 'later',
+})
 
 interface CheckRun {
   readonly id: number
@@ -85,7 +92,7 @@ export function githubPublisher(client: GithubClient, reader: ForgeReader): Forg
         async () => {
           const { data } = await named(repo, 'writing a comment', ({ octokit, owner, repo: name }) =>
             octokit.rest.issues.createComment({ owner, repo: name, issue_number: number, body }),
-          )
+          ).catch(explainComment)
           commentIds.set(`${repo.id}/${number}/${topic}`, data.id)
           return published(data)
         },

@@ -11,7 +11,7 @@ import {
 } from '../../ports/forge.ts'
 import type { FileSource } from '../file-reader.ts'
 import { ensureBranch } from '../ensure-branch.ts'
-import { ensureExists, withRetry } from '../forge-problem.ts'
+import { ensureExists, explainForbidden, withRetry } from '../forge-problem.ts'
 import { hasMarker, withMarker } from '../marker.ts'
 import { syncAnnotations } from './annotations.ts'
 import { ALL_PAGES, complete, type GitlabClient } from './client.ts'
@@ -50,7 +50,7 @@ const Commit = z.looseObject({ id: z.string(), parent_ids: z.array(z.string()).n
 
 interface StatusTarget {
   readonly commit: string
-  readonly ref?: string
+  readonly ref?: string | undefined
   readonly pipeline?: number
   /** True if the pipeline that GitLab creates for the status will be the merge request's head pipeline. */
   readonly becomesHead?: boolean
@@ -73,6 +73,19 @@ const DEPLOYMENT_STATES: Readonly<Record<DeploymentState, 'running' | 'success' 
   failure: 'failed',
   inactive: 'canceled',
 }
+
+/** @see gitlab-org/gitlab, app/services/ci/create_commit_status_service.rb and app/policies/ci/pipeline_policy.rb */
+export const PROTECTED_STATUS_REMEDY =
+  'GitLab accepts a commit status on a protected branch only from a user who may merge or push to it. ' +
+  'Add the token\'s user or role to "Allowed to merge" under Settings → Repository, or do without the status.'
+
+/** @see gitlab-org/gitlab, app/policies/project_policy.rb (environments_disabled, builds_disabled) */
+const explainDeployment = explainForbidden({
+  remedy:
+    'GitLab refuses the deployment. Turn on CI/CD and Environments under Settings → General → Visibility. ' +
+    "If the environment is protected, allow the token's user to deploy to it.",
+  retry: 'later',
+})
 
 export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, source: FileSource): ForgePublisher {
   const { api } = client
@@ -197,8 +210,13 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
 
     async upsertCheck(repo, number, check) {
       const target: StatusTarget =
-        number === undefined ? { commit: check.commit } : await findStatusTarget(repo, number, check.commit)
-      const pipeline = await setStatus(id(repo), target, check)
+        number === undefined
+          ? { commit: check.commit, ref: check.branch }
+          : await findStatusTarget(repo, number, check.commit)
+      // A merge request waits for its status, so only that one is worth retrying.
+      const pipeline = await setStatus(id(repo), target, check).catch(
+        explainForbidden({ remedy: PROTECTED_STATUS_REMEDY, retry: number === undefined ? 'never' : 'later' }),
+      )
       if (target.inFork !== undefined)
         await setStatus(target.inFork.project, { commit: target.commit, ref: target.inFork.ref }, check).catch(
           (error: unknown) => {
@@ -227,11 +245,11 @@ export function gitlabPublisher(client: GitlabClient, reader: ForgeReader, sourc
           client.request('creating a deployment', Deployment, () =>
             api.Deployments.create(id(repo), environment, commit, branch, false, { status: desired }),
           ),
-      )
+      ).catch(explainDeployment)
       if (present.status !== desired)
-        await client.request('updating a deployment', z.unknown(), () =>
-          api.Deployments.edit(id(repo), present.id, desired),
-        )
+        await client
+          .request('updating a deployment', z.unknown(), () => api.Deployments.edit(id(repo), present.id, desired))
+          .catch(explainDeployment)
     },
 
     async commitFiles(repo, branch, expectedHead, files, message) {

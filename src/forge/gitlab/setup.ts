@@ -12,6 +12,8 @@ const User = z.object({
   email: z.string().nullish(),
   commit_email: z.string().nullish(),
 })
+const Project = z.object({ default_branch: z.string().nullish() })
+const Branch = z.object({ protected: z.boolean(), can_push: z.boolean(), developers_can_merge: z.boolean() })
 const Hook = z.object({ id: z.int(), url: z.string() })
 
 interface ProjectAccess {
@@ -56,6 +58,22 @@ export async function checkGitlabToken(
       `belongs to your own account, ${user.username}, and Slipway ignores the commands of its token's user`,
     )
   return user.username
+}
+
+/**
+ * The default branch, if it is protected against the token's role. A rule for a single user or group is not considered,
+ * because only a Maintainer can read it.
+ */
+export async function branchClosedToToken({ url, token, project }: ProjectAccess): Promise<string | undefined> {
+  const client = gitlabClient({ url, token, webhookSecrets: [] })
+  const { api } = client
+  if ((await accessLevel(client, project)) >= ROLES.Maintainer) return undefined
+  const { default_branch: name } = await client.request('reading the project', Project, () =>
+    api.Projects.show(project),
+  )
+  if (!name) return undefined
+  const branch = await unlessMissing(client.request('reading a branch', Branch, () => api.Branches.show(project, name)))
+  return branch?.protected && !branch.can_push && !branch.developers_can_merge ? name : undefined
 }
 
 /** Creates the project's webhook unless one has this URL. That needs the Maintainer role. */

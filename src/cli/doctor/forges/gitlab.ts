@@ -1,6 +1,7 @@
 import type { Finding } from '../../../core/health/finding.ts'
 import type { AppConfig } from '../../../entry/config.ts'
-import { checkGitlabToken } from '../../../forge/gitlab/setup.ts'
+import { PROTECTED_STATUS_REMEDY } from '../../../forge/gitlab/publisher.ts'
+import { branchClosedToToken, checkGitlabToken } from '../../../forge/gitlab/setup.ts'
 import { gitLine } from '../../../forge/local/git.ts'
 import { projectPath } from '../../../forge/local/remote-address.ts'
 import type { WorkingCopy } from '../../../forge/local/working-copy.ts'
@@ -18,5 +19,9 @@ export async function gitlabFindings(
   const role = deployKeys === 'manual' ? 'Developer' : 'Maintainer'
   const project = projectPath((await gitLine(root, 'remote', 'get-url', 'origin')) ?? '', gitlab.url) ?? origin.path
   const user = await checkGitlabToken({ ...gitlab, project }, role, await gitLine(root, 'config', 'user.email'))
-  return [{ about, state: 'fine', what: `the token of ${user} has the role ${role} on ${project}` }]
+  const token: Finding = { about, state: 'fine', what: `the token of ${user} has the role ${role} on ${project}` }
+  const branch = await branchClosedToToken({ ...gitlab, project })
+  if (branch === undefined) return [token]
+  const what = `Developers may not merge to ${branch}, so rollouts get no commit status unless ${user} is allowed by name`
+  return [token, { about, state: 'warning', what, remedy: PROTECTED_STATUS_REMEDY }]
 }
