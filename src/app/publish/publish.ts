@@ -20,9 +20,10 @@ import {
   type ShownDocument,
   Subject,
 } from '../state/documents.ts'
-import { clustersOf, planWithRollouts, publishRollout } from './rollout.ts'
+import { clustersOf, planWithRollouts, rolloutOutputs } from './rollout.ts'
 import { runComment } from './run-comment.ts'
 import { recordJobState } from '../state/cluster-counts.ts'
+import { rolloutStatus } from '../status/rollouts.ts'
 import type { ClusterKey } from '../tasks/cluster-tasks.ts'
 import { scheduleTask, type TaskDefinition } from '../tasks/task.ts'
 
@@ -120,18 +121,78 @@ export const publishTask: TaskDefinition<Subject> = {
     if (held !== undefined) return scheduleTask(app, publishTask, subject, held)
     const save = (next: ShownDocument) =>
       updateDocument(app.store, shownKey(subject), () => next, { expiresAt: after(now, RETENTION_MS) })
-    const before = shown?.parts ?? {}
-    const parts = { ...before }
+    const [parts, failed] = [{ ...shown?.parts }, { ...shown?.failed }]
+    const before = digest([parts, failed])
     try {
-      await writeChangedParts(app, subject, parts, () => save({ ...shown, parts }))
-      if (shown?.trouble || digest(parts) !== digest(before)) await save({ parts, at: await app.store.now() })
+      if (subject.kind === 'rollout') await writeRollout(app, subject, parts, failed)
+      else await writeChangedParts(app, subject, parts, () => save({ ...shown, parts }))
+      if (shown?.trouble || digest([parts, failed]) !== before)
+        await save({ parts, at: await app.store.now(), ...(Object.keys(failed).length > 0 && { failed }) })
     } catch (error) {
-      const trouble = backoffAfter(subject, error, shown?.trouble?.attempts ?? 0, await app.store.now())
+      const trouble = await retryLater(app, subject, error, shown?.trouble)
       await save({ ...shown, parts, trouble })
-      app.log[trouble.attempts === 0 ? 'error' : 'warn']('failed to publish', { subject: path(subject), error })
-      if (trouble.attempts > 0) await scheduleTask(app, publishTask, subject, trouble.notBefore)
     }
   },
+}
+
+type Backoff = NonNullable<ShownDocument['trouble']>
+
+/** Logs a failed write, and schedules the next attempt unless it was the last. */
+async function retryLater(app: App, subject: Subject, error: unknown, before: Backoff | undefined): Promise<Backoff> {
+  const backoff = backoffAfter(subject, error, before?.attempts ?? 0, await app.store.now())
+  const remedy = error instanceof Problem ? error.remedy : undefined
+  app.log[backoff.attempts === 0 ? 'error' : 'warn']('failed to publish', { subject: path(subject), error, remedy })
+  if (backoff.attempts > 0) await scheduleTask(app, publishTask, subject, backoff.notBefore)
+  return backoff
+}
+
+/** Calls `write` unless this value is what was last published for the part. */
+async function writeIfChanged(
+  parts: Record<string, string>,
+  part: string,
+  value: unknown,
+  write: () => Promise<unknown>,
+): Promise<void> {
+  const hash = digest(value)
+  if (parts[part] === hash) return
+  // A write that fails may still have had its effect.
+  parts[part] = ''
+  await write()
+  parts[part] = hash
+}
+
+/**
+ * Writes a rollout's changed outputs. A forge can refuse one of them for good, as GitLab does a status on a protected
+ * branch, so a failure neither stops nor delays the others.
+ */
+async function writeRollout(
+  app: App,
+  subject: Extract<Subject, { readonly kind: 'rollout' }>,
+  parts: Record<string, string>,
+  failed: Record<string, Backoff & { readonly remedy?: string | undefined }>,
+): Promise<void> {
+  const { repo, cluster, commit } = subject
+  const rollout = await rolloutStatus(app, repo, cluster, commit)
+  if (rollout === undefined) return
+  if (rollout.pull !== undefined) await schedulePublish(app, { repo, kind: 'plan', number: rollout.pull })
+  const remedies = (): readonly string[] => [...new Set(Object.values(failed).flatMap(({ remedy }) => remedy ?? []))]
+  const reported = remedies()
+  for (const { part, value, write } of rolloutOutputs(app, repo, rollout, Object.keys(parts), reported)) {
+    const last = failed[part]
+    if (last !== undefined && !isDue(last.notBefore, await app.store.now())) {
+      await scheduleTask(app, publishTask, subject, last.notBefore)
+      continue
+    }
+    try {
+      await writeIfChanged(parts, part, value, write)
+      delete failed[part]
+    } catch (error) {
+      const remedy = error instanceof Problem && error.code === 'forge.forbidden' ? error.remedy : undefined
+      failed[part] = { ...(await retryLater(app, subject, error, last)), remedy }
+    }
+  }
+  // The other outputs report a refusal, or stop reporting it.
+  if (digest(remedies()) !== digest(reported)) await scheduleTask(app, publishTask, subject)
 }
 
 /** The end of the backoff or of the minimum interval, unless it has passed. */
@@ -141,12 +202,7 @@ function heldUntil(shown: ShownDocument | undefined, now: Instant): Instant | un
 }
 
 /** The retry state after a failure: the number of attempts (0 means given up) and the time of the next one. */
-function backoffAfter(
-  { kind }: Subject,
-  error: unknown,
-  before: number,
-  now: string,
-): NonNullable<ShownDocument['trouble']> {
+function backoffAfter({ kind }: Subject, error: unknown, before: number, now: string): Backoff {
   const attempts = before + 1
   if (error instanceof Problem && error.retry === 'never')
     return { attempts: 0, notBefore: after(now, REJECTED_WAIT_MS) }
@@ -159,19 +215,13 @@ function backoffAfter(
 /** Writes the parts that changed since they were last published, and updates their digests in `parts`. */
 async function writeChangedParts(
   app: App,
-  subject: Subject,
+  subject: Exclude<Subject, { readonly kind: 'rollout' }>,
   parts: Record<string, string>,
   saveParts: () => Promise<unknown>,
 ): Promise<void> {
   const forge = forgeOf(app, subject.repo)
-  const once = async (part: string, value: unknown, write: () => Promise<unknown>): Promise<void> => {
-    const hash = digest(value)
-    if (parts[part] === hash) return
-    // A write that fails may still have had its effect.
-    parts[part] = ''
-    await write()
-    parts[part] = hash
-  }
+  const once = (part: string, value: unknown, write: () => Promise<unknown>): Promise<void> =>
+    writeIfChanged(parts, part, value, write)
 
   if (subject.kind === 'deployment') {
     const { repo, cluster } = subject
@@ -206,8 +256,6 @@ async function writeChangedParts(
     if (reply) await once('reply', reply, () => publishComment(app, { repo, number, topic: `reply-${id}` }, reply))
     return
   }
-  if (subject.kind === 'rollout')
-    return publishRollout(app, subject, { once, schedule: (other) => schedulePublish(app, other) })
   if (subject.kind === 'queued') {
     const queued = (await app.store.get<MergeQueueDocument>(keys.queued(subject.repo, subject.commit)))?.value
     if (queued) await once('check', queued.check, () => forge.upsertCheck(subject.repo, undefined, queued.check))

@@ -1,12 +1,20 @@
-import { isFailure, type RolloutState, rolloutState } from '../../core/health/rollout-record.ts'
+import { isFailure, type RolloutState, rolloutState, type RolloutStatus } from '../../core/health/rollout-record.ts'
+import type { Fault, RolloutResult } from '../../core/model/rollout.ts'
 import { shorten } from '../../core/report/escape.ts'
 import { fit } from '../../core/report/fit.ts'
 import { asMerged } from '../../core/report/plan.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
-import { alreadyFailingNote, rolloutComment, rolloutHeadline, rolloutTitle } from '../../core/report/rollout.ts'
+import {
+  alreadyFailingNote,
+  refusalNote,
+  rolloutComment,
+  rolloutHeadline,
+  rolloutTitle,
+  supersededComment,
+} from '../../core/report/rollout.ts'
 import type { Check, DeploymentState, RepoRef } from '../../ports/forge.ts'
 import { type App, forgeOf } from '../app.ts'
-import { type FactsDocument, keys, type PullRequestDocument, type Subject } from '../state/documents.ts'
+import { type FactsDocument, keys, type PullRequestDocument } from '../state/documents.ts'
 import { isEngineFailing } from '../status/engine-failure.ts'
 import { failedRollouts, rolloutsOfCommit, rolloutStatus } from '../status/rollouts.ts'
 
@@ -24,31 +32,40 @@ const STATES: Readonly<Record<RolloutState, { readonly check: Check['state']; re
     unknown: { check: 'neutral', deployment: 'inactive' },
   }
 
-/** How the publishing task writes. */
-interface Publisher {
-  /** Calls `write` unless this value is what was last published for the part. */
-  readonly once: (part: string, value: unknown, write: () => Promise<unknown>) => Promise<void>
-  readonly schedule: (subject: Subject) => Promise<void>
+/** One thing that is written to the forge. It is written again when `value` changes. */
+interface Output {
+  readonly part: string
+  readonly value: unknown
+  readonly write: () => Promise<unknown>
 }
 
-/** Writes a rollout's comments about failures, its commit status and its deployment. */
-export async function publishRollout(
+/**
+ * A rollout's comments about failures, its commit status and its deployment.
+ * @param attempted - The parts that may be on the forge already.
+ * @param remedies - What the user must do about outputs that the forge has refused.
+ */
+export function rolloutOutputs(
   app: App,
-  { repo, cluster, commit }: Extract<Subject, { readonly kind: 'rollout' }>,
-  { once, schedule }: Publisher,
-): Promise<void> {
-  const rollout = await rolloutStatus(app, repo, cluster, commit)
-  if (rollout === undefined) return
+  repo: RepoRef,
+  rollout: RolloutStatus,
+  attempted: readonly string[],
+  remedies: readonly string[],
+): readonly Output[] {
   const forge = forgeOf(app, repo)
   const prefix = pullRequestPrefix(repo.forge)
-  const { pull } = rollout
-  const markdown = fit([() => rolloutComment(rollout, prefix)], forge.commentLimit)
-  if (pull !== undefined) {
-    await schedule({ repo, kind: 'plan', number: pull })
-    // Forges send no mail for an edit, so a failure after a block gets a comment of its own.
-    for (const state of new Set([...rollout.earlier, rollout].map(rolloutState).filter(isFailure)))
-      await once(state, markdown, () => forge.upsertComment(repo, pull, `rollout-${state}-${cluster}`, markdown))
-  }
+  const { cluster, commit, pull } = rollout
+  const notes = remedies.map(refusalNote).join('')
+  const markdown = fit([() => rolloutComment(rollout, prefix) + notes], forge.commentLimit)
+  const commented = commentedResults(rollout, attempted)
+  const comments = commented.flatMap((result): readonly Output[] => {
+    const text =
+      result === commented.at(-1)
+        ? markdown
+        : fit([() => supersededComment(rollout, result, prefix)], forge.commentLimit)
+    const topic = `rollout-${result.state}-${cluster}` as const
+    if (pull === undefined) return []
+    return [{ part: result.state, value: text, write: () => forge.upsertComment(repo, pull, topic, text) }]
+  })
 
   const states = STATES[rolloutState(rollout)]
   const title = shorten(rolloutTitle(rollout, prefix), TITLE_CHARACTERS)
@@ -60,12 +77,39 @@ export async function publishRollout(
     summary: states.check === 'pending' ? title : markdown,
     annotations: [],
   }
-  await once('check', check, () => forge.upsertCheck(repo, undefined, check))
   // The cluster's job has `slipway/<cluster>`, and may be for the same commit.
   const deployment = { environment: `slipway/${cluster}/apps`, commit, state: states.deployment, description: title }
-  await once('deployment', deployment, async () =>
-    forge.deployment(repo, { ...deployment, branch: (await forge.repository(repo)).defaultBranch }),
+  const branch = async (): Promise<string> => (await forge.repository(repo)).defaultBranch
+  return [
+    ...comments,
+    {
+      part: 'check',
+      value: check,
+      write: async () => forge.upsertCheck(repo, undefined, { ...check, branch: await branch() }),
+    },
+    {
+      part: 'deployment',
+      value: deployment,
+      write: async () => forge.deployment(repo, { ...deployment, branch: await branch() }),
+    },
+  ]
+}
+
+/**
+ * The results that have a comment, oldest first. Forges send no mail for an edit, so a rollout that was blocked and then
+ * fails in other objects gets a second one. If only the blame for the same objects changes, the comment is edited.
+ */
+function commentedResults(rollout: RolloutStatus, attempted: readonly string[]): readonly RolloutResult[] {
+  const failures = [...rollout.earlier, rollout].flatMap(({ result }) =>
+    result && isFailure(result.state) ? result : [],
   )
+  const [first] = failures
+  if (first === undefined) return []
+  const second = failures.find(({ state }) => state !== first.state)
+  if (second === undefined) return [first]
+  const isNew = ({ object }: Fault): boolean => !first.faults.some((known) => known.object === object)
+  const isAnotherFailure = second.state === 'failed' && second.faults.some(isNew)
+  return isAnotherFailure || attempted.includes(second.state) ? [first, second] : [first]
 }
 
 /**

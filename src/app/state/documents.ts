@@ -532,13 +532,17 @@ export type Subject = Infer<typeof Subject>
 const DirtyDocument = z.object({ subject: Subject })
 export type DirtyDocument = Infer<typeof DirtyDocument>
 
+/** The forge rejected an update; it is retried after `notBefore`. 0 attempts means given up. */
+const Backoff = z.object({ attempts: z.int(), notBefore: Timestamp })
+
 /** What was published last. `shown/…` */
 const ShownDocument = z.object({
   /** Digests by part. For a deployment, `pending` is the job whose end is not yet published. */
   parts: TextByName,
   at: Timestamp.exactOptional(),
-  /** The forge rejected the update; it is retried after `notBefore`. */
-  trouble: z.object({ attempts: z.int(), notBefore: Timestamp }).exactOptional(),
+  trouble: Backoff.exactOptional(),
+  /** The parts of a rollout that have failed. Each has its own backoff. `remedy` is set if only the user can fix it. */
+  failed: z.record(z.string(), Backoff.extend({ remedy: z.string().optional() })).exactOptional(),
 })
 export type ShownDocument = Infer<typeof ShownDocument>
 

@@ -20,7 +20,8 @@ export async function lastRollouts(
   const rollouts: RolloutStatus[] = []
   for (const commit of (index?.recent ?? []).toReversed().slice(0, count)) {
     const rollout = await rolloutStatus(app, repo, cluster, commit)
-    if (rollout) rollouts.push(rollout)
+    // A scope is large, and only published texts need it.
+    if (rollout) rollouts.push({ ...rollout, scope: undefined })
   }
   return rollouts
 }
@@ -39,7 +40,14 @@ export async function rolloutStatus(
   const named = new Set(results.flatMap(({ by, changedAgainBy = [] }) => [by ?? [], changedAgainBy].flat()))
   const related: RolloutOrigin[] = []
   for (const other of named) related.push(await originOf(app, repo, other))
-  return { cluster, ...(await originOf(app, repo, commit)), since, result, resultAt, earlier, held, closed, related }
+  const scopes = [document.scope]
+  for (const cause of new Set(results.flatMap(({ by }) => by ?? []))) {
+    const other = (await app.store.get<RolloutDocument>(keys.rollout(repo, cluster, cause)))?.value
+    if (other) scopes.push(other.scope)
+  }
+  const scope = { units: scopes.flatMap(({ units }) => units), objects: scopes.flatMap(({ objects }) => objects) }
+  const origin = await originOf(app, repo, commit)
+  return { cluster, ...origin, since, result, resultAt, earlier, held, closed, related, scope }
 }
 
 /** A commit's rollouts to all clusters. */

@@ -2,7 +2,7 @@ import { formatMinute } from '../../core/base/instant.ts'
 import { faultMessages } from '../../core/health/fault-messages.ts'
 import { rolloutState, type RolloutStatus } from '../../core/health/rollout-record.ts'
 import type { PullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
-import { describeOrigin, describeRollout, ROLLOUT_LABELS } from '../../core/report/rollout.ts'
+import { describeOrigin, describeRolloutInFull, ROLLOUT_LABELS } from '../../core/report/rollout.ts'
 import { table } from '../output/table.ts'
 
 /** A row for each rollout, followed by the cluster's messages about it. */
@@ -13,7 +13,7 @@ export function rolloutsText(rollouts: readonly RolloutStatus[], prefix: PullReq
       describeOrigin(rollout, prefix),
       formatMinute(rollout.since),
       ROLLOUT_LABELS[rolloutState(rollout)],
-      describeRollout(rollout, prefix),
+      describeRolloutInFull(rollout, prefix),
     ],
     ...faultMessages(rollout).map((message) => ['', '', '', message]),
   ])

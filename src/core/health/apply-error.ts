@@ -31,7 +31,7 @@ const REASONS: readonly (readonly [pattern: RegExp, reason: string, graceMs: num
 const FIELD = /(?: is invalid: \[?|\): \.)([a-zA-Z]\w*(?:\.\w+|\[\d+\])*)(?:: |\[)/
 
 /**
- * Reduces an engine's error to a reason code and a field path, which cannot quote a Secret.
+ * Reduces an engine's error to a reason code and a field path.
  * @param otherwise - The engine's own reason, for an error that is none of the known ones.
  */
 export function applySymptom(

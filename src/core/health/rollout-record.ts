@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { type Infer, Timestamp } from '../base/stored.ts'
-import { Rollout, RolloutResult } from '../model/rollout.ts'
+import { Rollout, RolloutResult, type RolloutScope } from '../model/rollout.ts'
 
 /** The most earlier results in a record. */
 export const MAX_EARLIER_RESULTS = 6
@@ -36,6 +36,8 @@ export interface RolloutStatus extends Omit<RolloutRecord, 'scope'>, RolloutOrig
   readonly cluster: string
   /** This rollout's results name these other rollouts, in `by` and `changedAgainBy`. */
   readonly related: readonly RolloutOrigin[]
+  /** What this commit and those that blocked it change. Published texts take their names from it. */
+  readonly scope?: Pick<RolloutScope, 'units' | 'objects'> | undefined
 }
 
 export function rolloutState({ result }: Pick<RolloutRecord, 'result'>): RolloutState {

@@ -62,7 +62,7 @@ export const RolloutScope = z.object({
 })
 export type RolloutScope = Infer<typeof RolloutScope>
 
-/** Why an object is not healthy. Everything except `message` may appear in comments and notifications. */
+/** Why an object is not healthy. `publicDisclosure` decides what of it appears in comments and notifications. */
 export const Fault = z.object({
   /** As {@link objectKey} writes it. */
   object: Name,

@@ -1,5 +1,6 @@
 import { formatDuration } from '../base/duration.ts'
 import { formatMinute } from '../base/instant.ts'
+import { type Disclosure, EVERYTHING, publicDisclosure } from '../health/public-names.ts'
 import {
   hasRecovered,
   isFailure,
@@ -13,7 +14,8 @@ import { inlineCode, plainText, visible } from './escape.ts'
 import { folded } from './fit.ts'
 import { pullRequestNoun, type PullRequestPrefix } from './pull-request-prefix.ts'
 
-// Nothing here reads `Fault.message`: it can quote a Secret, and these texts go to the forge and to notifications.
+// These texts go to the forge and to notifications, and anything from the cluster can quote a Secret. So nothing here reads
+// `Fault.message`, and every other text of a result except a reason code passes `Style.show`.
 
 /** Faults, workloads and other rollouts that one sentence names. */
 const MAX_NAMED = 3
@@ -29,6 +31,7 @@ export const ROLLOUT_LABELS: Readonly<Record<RolloutState, string>> = {
 
 /** How a surface writes untrusted names, untrusted text and references. */
 interface Style {
+  readonly show: Disclosure
   readonly name: (name: string) => string
   readonly text: (text: string) => string
   readonly origin: (origin: RolloutOrigin) => string
@@ -39,13 +42,14 @@ export function describeOrigin({ commit, pull }: RolloutOrigin, prefix: PullRequ
   return pull === undefined ? `commit ${commit.slice(0, 7)}` : `${prefix}${pull}`
 }
 
-function plain(prefix: PullRequestPrefix): Style {
-  return { name: visible, text: visible, origin: (origin) => describeOrigin(origin, prefix) }
+function plain(prefix: PullRequestPrefix, show: Disclosure): Style {
+  return { show, name: visible, text: visible, origin: (origin) => describeOrigin(origin, prefix) }
 }
 
 /** Every forge links a pull request's number and a full commit ID. */
-function markdown(prefix: PullRequestPrefix): Style {
+function markdown(prefix: PullRequestPrefix, show: Disclosure): Style {
   return {
+    show,
     name: inlineCode,
     text: plainText,
     origin: ({ commit, pull }) => (pull === undefined ? `commit ${commit}` : `${prefix}${pull}`),
@@ -54,7 +58,12 @@ function markdown(prefix: PullRequestPrefix): Style {
 
 /** What a rollout's result means, as plain sentences that may be shown to anyone who can read the repository. */
 export function describeRollout(rollout: RolloutStatus, prefix: PullRequestPrefix): string {
-  return explain(rollout, rollout.result, plain(prefix))
+  return explain(rollout, rollout.result, plain(prefix, publicDisclosure(rollout)))
+}
+
+/** {@link describeRollout} with the names that the cluster has. Only for the CLI and the signed-in dashboard. */
+export function describeRolloutInFull(rollout: RolloutStatus, prefix: PullRequestPrefix): string {
+  return explain(rollout, rollout.result, plain(prefix, EVERYTHING))
 }
 
 /** A short line for a commit status or a deployment. It stays the same while the rollout is watched. */
@@ -92,7 +101,7 @@ export function rolloutHeadline(rollout: RolloutStatus, prefix: PullRequestPrefi
   const took =
     state === 'healthy' && !recovered ? ` in ${formatDuration(Date.parse(resultAt) - Date.parse(since))}` : ''
   const after = recovered ? ` after it ${rollout.earlier.some(hasFailed) ? 'had failed' : 'was blocked'}` : ''
-  return `${title}${took}${after}: ${explain(rollout, result, markdown(prefix))}`
+  return `${title}${took}${after}: ${explain(rollout, result, markdown(prefix, publicDisclosure(rollout)))}`
 }
 
 function hasFailed({ result }: RolloutStatus['earlier'][number]): boolean {
@@ -111,7 +120,7 @@ const HEADINGS: Readonly<Record<RolloutState, string>> = {
 /** The comment about a failure or a block, and the details of a commit status: the result now, and the earlier ones. */
 export function rolloutComment(rollout: RolloutStatus, prefix: PullRequestPrefix): string {
   const { cluster, commit, result, earlier } = rollout
-  const style = markdown(prefix)
+  const style = markdown(prefix, publicDisclosure(rollout))
   const state = rolloutState(rollout)
   const further = result !== undefined && isFailure(state) && result.faults.length > MAX_NAMED ? result.faults : []
   const next = nextStep(rollout, prefix, style)
@@ -132,9 +141,21 @@ export function rolloutComment(rollout: RolloutStatus, prefix: PullRequestPrefix
   return `${paragraphs.filter((paragraph) => paragraph !== '').join('\n\n')}\n`
 }
 
+/** Replaces {@link rolloutComment} once another failure has a comment of its own. */
+export function supersededComment(rollout: RolloutStatus, result: RolloutResult, prefix: PullRequestPrefix): string {
+  const heading = `### ${inlineCode(rollout.cluster)}: the rollout ${result.state === 'blocked' ? 'was blocked' : 'had failed'}`
+  const text = explain(rollout, result, markdown(prefix, publicDisclosure(rollout)))
+  return `${heading}\n\n${text}\n\nA later comment has the current result.\n`
+}
+
+/** Follows {@link rolloutComment} if the forge has refused another output. The remedy is Slipway's own text. */
+export function refusalNote(remedy: string): string {
+  return `\n> ⚠ **Part of this result could not be published.** ${remedy}\n`
+}
+
 /** What to do about a failure or a block, as plain text. */
 export function rolloutRemedy(rollout: RolloutStatus, prefix: PullRequestPrefix): string | undefined {
-  return nextStep(rollout, prefix, plain(prefix))
+  return nextStep(rollout, prefix, plain(prefix, publicDisclosure(rollout)))
 }
 
 function nextStep(rollout: RolloutStatus, prefix: PullRequestPrefix, style: Style): string | undefined {
@@ -161,7 +182,7 @@ export function alreadyFailingNote(
   const cause =
     failed.length === 0
       ? 'Its GitOps engine cannot apply the default branch.'
-      : `The rollout of ${some(failed, markdown(prefix).origin)} has failed.`
+      : `The rollout of ${some(failed, markdown(prefix, publicDisclosure({})).origin)} has failed.`
   return `> ⚠ **${inlineCode(cluster)} is already failing.** ${cause} See \`slipway status ${cluster}\`.`
 }
 
@@ -182,7 +203,7 @@ function explain(rollout: RolloutStatus, result: RolloutResult | undefined, styl
   const faults =
     result.faults.length === 0 ? '' : `${some(result.faults, (one) => faultText(one, result, style), '; ')}.`
   const awaited = faults === '' ? '' : `Waiting for ${faults}`
-  const detail = result.detail === undefined ? '' : style.text(result.detail).replace(/(?<![.!?])$/, '.')
+  const detail = detailText(rollout, result, style)
   const sentences = (...parts: readonly string[]): string => parts.filter((part) => part !== '').join(' ')
   switch (result.state) {
     case 'watching':
@@ -218,6 +239,14 @@ function explain(rollout: RolloutStatus, result: RolloutResult | undefined, styl
   }
 }
 
+function detailText({ cluster }: RolloutStatus, result: RolloutResult, style: Style): string {
+  if (result.detail === undefined) return ''
+  const shown = style.show.detail(result)
+  return shown === undefined
+    ? `${style.name(`slipway status ${cluster}`)} has the details.`
+    : style.text(shown).replace(/(?<![.!?])$/, '.')
+}
+
 /** For example: Deployment `photos/immich` has 0 of 2 new pods ready: `CrashLoopBackOff` in container `server`. */
 function faultText(
   { object, reason, field, container }: Fault,
@@ -225,16 +254,18 @@ function faultText(
   style: Style,
 ): string {
   const pods = result?.workloads.find((workload) => workload.object === object && workload.ready < workload.desired)
+  const [shownContainer, shownField] = [container && style.show.container(container), field && style.show.field(field)]
   return [
     objectText(object, style),
     pods === undefined ? '' : ` has ${pods.ready} of ${pods.desired} new pods ready`,
     `: ${style.name(reason)}`,
-    container === undefined ? '' : ` in container ${style.name(container)}`,
-    field === undefined ? '' : ` at ${style.name(field)}`,
+    shownContainer ? ` in container ${style.name(shownContainer)}` : '',
+    shownField ? ` at ${style.name(shownField)}` : '',
   ].join('')
 }
 
-function objectText(key: string, style: Style): string {
+function objectText(object: string, style: Style): string {
+  const key = style.show.object(object)
   const [, kind, name] = /^([A-Za-z][A-Za-z0-9]*) (.+)$/s.exec(key) ?? []
   return kind === undefined || name === undefined ? style.name(key) : `${kind} ${style.name(name)}`
 }

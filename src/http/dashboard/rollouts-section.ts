@@ -3,7 +3,7 @@ import type { ClusterView } from '../../app/dashboard/clusters.ts'
 import { hasRecovered, isFailure, type RolloutState, rolloutState } from '../../core/health/rollout-record.ts'
 import { visible } from '../../core/report/escape.ts'
 import { pullRequestPrefix } from '../../core/report/pull-request-prefix.ts'
-import { describeRollout, ROLLOUT_LABELS } from '../../core/report/rollout.ts'
+import { describeRolloutInFull, ROLLOUT_LABELS } from '../../core/report/rollout.ts'
 import { faultMessages } from '../../core/health/fault-messages.ts'
 import {
   commitLink,
@@ -37,7 +37,7 @@ export function rolloutsSection({ repository, document, rollouts = [] }: Cluster
         ><small>${origin}${title !== undefined && html`, ${commitLink(repository, commit)}`}</small>`,
       html`<span class="whole">${mark([TONES[state], ROLLOUT_LABELS[state]])}</span
         >${hasRecovered(rollout) && html`<small>recovered</small>`}`,
-      html`<span class="long">${describeRollout(rollout, pullRequestPrefix(document.repo.forge))}</span>
+      html`<span class="long">${describeRolloutInFull(rollout, pullRequestPrefix(document.repo.forge))}</span>
         ${faultMessages(rollout).map((message) => html`<small><code>${visible(message)}</code></small>`)}`,
       relativeTime(since, now),
     ]

@@ -267,7 +267,7 @@ describe('publishing', () => {
     await report(commit, HEALTHY)
     expect(commentsOn(h, number)).toEqual([`${number}/plan`])
     expect(h.forge.comments.get(`${number}/plan`)).toMatch(/^✔ \*\*Rolled out to `home`\*\* in \d+ s: .*2\/2 ready/)
-    expect(h.forge.checks.get(commit)).toMatchObject({ name: 'slipway/rollout/home', state: 'success' })
+    expect(h.forge.checks.get(commit)).toMatchObject({ name: 'slipway/rollout/home', branch: 'main', state: 'success' })
     expect(h.forge.deployments.filter((one) => one.commit === commit)).toMatchObject([
       { environment: 'slipway/home/apps', state: 'in-progress' },
       { environment: 'slipway/home/apps', state: 'success' },
@@ -307,6 +307,76 @@ describe('publishing', () => {
     expect(whileFailing + JSON.stringify([[...comments], [...checks], deployments, sent, h.logged])).not.toContain(
       PLANTED,
     )
+  })
+
+  test('one failure has one comment, whoever is blamed, and another failure after a block has its own', async () => {
+    const { h, report } = await rolloutSite()
+    const [same, other] = [await mergeChange(h, appFile('web', 1)), await mergeChange(h, appFile('db', 1))]
+    const texts = (number: number) =>
+      commentsOn(h, number).flatMap((key) => (key.includes('rollout') ? h.forge.comments.get(key) : []))
+    // The comment is written, but the response is lost.
+    const upsert = h.forge.upsertComment.bind(h.forge)
+    h.forge.upsertComment = (...args) => upsert(...args).then(() => Promise.reject(new Error('timeout')))
+    await report(same.commit, { ...FAILED, state: 'blocked' })
+    h.forge.upsertComment = upsert
+    await h.restart()
+    await report(same.commit, FAILED)
+    await h.wait(60_000)
+    expect(texts(same.number)).toEqual([expect.stringContaining('the rollout failed')])
+
+    await report(other.commit, { ...FAILED, state: 'blocked', by: same.commit })
+    await report(other.commit, { ...FAILED, faults: [{ object: 'Deployment shop/db', reason: 'NotReady' }] })
+    expect(texts(other.number)).toEqual([
+      expect.stringMatching(/was blocked[^]*`shop\/web`[^]*A later comment/),
+      expect.stringMatching(/the rollout failed[^]*`shop\/db`/),
+    ])
+  })
+
+  test('no output has a name that only the cluster has', async () => {
+    const { h, sent, report } = await rolloutSite()
+    const { commit } = await mergeChange(h, appFile('web', 1))
+    const object = `Deployment ${PLANTED}/${PLANTED}`
+    const faults = [{ object, reason: 'Invalid', container: PLANTED, field: `data.${PLANTED}` }, ...FAILED.faults]
+    await report(commit, { state: 'failed', faults, workloads: [{ object, ready: 0, desired: 1 }] })
+    const { comments, checks, deployments } = h.forge
+    for (const output of [[...comments], [...checks], deployments, sent]) {
+      expect(JSON.stringify(output)).not.toContain(PLANTED)
+      expect(JSON.stringify(output)).toContain('Invalid')
+    }
+    expect(sent[0]?.text).toContain('Deployment shop/web')
+    expect((await resultOf(h))?.faults).toEqual(faults)
+  })
+
+  test('an output that is refused neither stops nor delays the others, and they name the cure', async () => {
+    const { h, sent, report } = await rolloutSite()
+    const refusal = new Problem({ code: 'forge.forbidden', what: 'HTTP 403', remedy: 'Allow it.', retry: 'later' })
+    for (const [tag, method] of (['upsertComment', 'upsertCheck', 'deployment'] as const).entries()) {
+      const number = await propose(h, appFile('web', tag + 1))
+      const accept = { [method]: h.forge[method].bind(h.forge) }
+      Object.assign(h.forge, { [method]: () => Promise.reject(refusal) })
+      const commit = h.forge.merge(number)
+      await h.hint({ kind: 'pull-changed', number })
+      await pushed(h)
+      // The refused output's backoff has grown to more than a minute by then.
+      await h.wait(180_000)
+      await report(commit, FAILED)
+      const comment = () => h.forge.comments.get(`${number}/rollout-failed-home`)
+      const outputs = () => ({
+        upsertComment: comment()?.includes('the rollout failed') === true,
+        upsertCheck: h.forge.checks.get(commit)?.state === 'failure',
+        deployment: h.forge.deployments.findLast((one) => one.commit === commit)?.state === 'failure',
+      })
+      const all = { upsertComment: true, upsertCheck: true, deployment: true }
+      expect(outputs()).toEqual({ ...all, [method]: false })
+      expect(sent.filter(({ type }) => type === 'rollout.failed')).toHaveLength(tag + 1)
+      expect(comment() ?? h.forge.checks.get(commit)?.summary).toContain('Allow it.')
+
+      Object.assign(h.forge, accept)
+      await h.wait(600_000)
+      expect(outputs()).toEqual(all)
+      expect(comment()).not.toContain('Allow it.')
+    }
+    expect(h.logged.join()).toContain('Allow it.')
   })
 
   test('a merge that only adds a chart is not done before its rollout is', async () => {

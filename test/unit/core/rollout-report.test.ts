@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
 import type { RolloutStatus } from '../../../src/core/health/rollout-record.ts'
-import type { RolloutResult } from '../../../src/core/model/rollout.ts'
+import type { Fault, RolloutResult } from '../../../src/core/model/rollout.ts'
 import {
   alreadyFailingNote,
   describeRollout,
+  describeRolloutInFull,
   rolloutComment,
   rolloutHeadline,
   rolloutRemedy,
@@ -19,6 +20,21 @@ const CRASHING: RolloutResult = {
 }
 const HEALTHY: RolloutResult = { state: 'healthy', faults: [], workloads: [{ object: SERVER, ready: 2, desired: 2 }] }
 
+const inGit = (kind: string, name: string, namespace = 'photos') => ({ kind, namespace, name, unit: 0 })
+const SCOPE: RolloutStatus['scope'] = {
+  units: [{ kind: 'HelmRelease', namespace: 'photos', name: 'wiki', followsGit: false, opaque: true }],
+  objects: [
+    inGit('Deployment', 'immich-server'),
+    inGit('Service', 'server'),
+    inGit('StatefulSet', 'db'),
+    inGit('Certificate', '${DOMAIN/./-}-tls'),
+    inGit('Ingress', 'to-${A}-and-${B}', '${TENANT}'),
+    inGit('Secret', '${A}-key'),
+    inGit('Secret', '${B}-key'),
+    inGit('ClusterRole', '` [x](https://evil.test) @ada', ''),
+  ],
+}
+
 const rollout = (result: RolloutResult, more: Partial<RolloutStatus> = {}): RolloutStatus => ({
   cluster: 'home',
   commit: COMMIT,
@@ -28,6 +44,7 @@ const rollout = (result: RolloutResult, more: Partial<RolloutStatus> = {}): Roll
   result,
   earlier: [],
   related: [],
+  scope: SCOPE,
   ...more,
 })
 
@@ -61,9 +78,65 @@ test.each(['watching', 'healthy', 'failed', 'blocked', 'not-applied', 'unknown']
   },
 )
 
-test('names from the cluster stay text', () => {
-  const faults = [{ object: '@ada <img>', reason: 'Invalid', field: '` [x](https://evil.test)' }]
+const failedWith = (fault: Omit<Fault, 'reason'>): RolloutStatus =>
+  rollout({ state: 'failed', faults: [{ ...fault, reason: 'Invalid' }], workloads: [] })
+
+test.each([
+  ['Certificate photos/hunter2-net-tls', 'Certificate photos/${DOMAIN/./-}-tls'],
+  ['Certificate photos/hunter2', 'Certificate photos/*'],
+  ['Ingress hunter2/to-a-and-b', 'Ingress ${TENANT}/to-${A}-and-${B}'],
+  ['Ingress hunter2/to-a-or-b', 'Ingress */*'],
+  ['Ingress hunter2/of-a-and-b', 'Ingress */*'],
+  ['Secret photos/hunter2-key', 'Secret photos/*'],
+  ['Deployment photos/wiki', 'Deployment photos/wiki'],
+  ['Deployment hunter2/wiki-hunter2', 'Deployment */wiki-*'],
+  ['Deployment photos/db-hunter2', 'Deployment photos/*'],
+  ['Pod photos/db-0', 'Pod photos/db-0'],
+  ['Pod photos/immich-server-1234', 'Pod photos/immich-server-*'],
+  ['Namespace hunter2', 'Namespace *'],
+  ['hunter2', '*'],
+])('publishes %s as %s', (object, shown) => {
+  expect(describeRollout(failedWith({ object }), '#')).toBe(`${shown}: Invalid.`)
+})
+
+test.each([
+  ['spec.template.spec.containers[0].image', ' at spec.template.spec.containers[0].image'],
+  ['data.hunter2.name', ' at data.*'],
+  ['spec.ports[hunter2]', ' at spec.*'],
+  ['hunter2', ''],
+])('publishes the field %s only as far as Kubernetes defines it', (field, shown) => {
+  expect(describeRollout(failedWith({ object: SERVER, field }), '#')).toBe(`${SERVER}: Invalid${shown}.`)
+})
+
+test.each(['watching', 'healthy', 'failed', 'blocked', 'not-applied', 'unknown'] as const)(
+  'only the CLI and the dashboard get the names that the cluster has for a rollout that is %s',
+  (state) => {
+    const object = 'Deployment hunter2/hunter2'
+    const fault = { object, reason: 'Invalid', field: 'data.hunter2', container: 'hunter2', unit: object }
+    const result: RolloutResult = {
+      state,
+      faults: [fault, fault, fault, fault],
+      workloads: [{ object, ready: 0, desired: 1 }],
+      cause: 'forbidden',
+      detail: 'cannot list pods in namespace hunter2',
+    }
+    for (const scope of [SCOPE, undefined]) {
+      const one = rollout(result, { scope, earlier: [{ at: '2026-11-21T12:00:30.000Z', result }] })
+      for (const text of [describeRollout, rolloutTitle, rolloutHeadline, rolloutComment, rolloutRemedy])
+        expect(text(one, '#') ?? '').not.toContain('hunter2')
+      expect(describeRolloutInFull(one, '#')).toContain(object)
+    }
+  },
+)
+
+test("a detail about the runner's own settings is published", () => {
+  const denied = rollout({ state: 'unknown', faults: [], workloads: [], cause: 'denied', detail: 'not in clusters' })
+  expect(describeRollout(denied, '#')).toContain('not in clusters.')
+})
+
+test('names stay text', () => {
+  const faults = [{ object: 'ClusterRole ` [x](https://evil.test) @ada', reason: 'Invalid' }]
   expect(rolloutHeadline(rollout({ state: 'failed', faults, workloads: [] }), '#')).toContain(
-    '`@ada <img>`: `Invalid` at `` ` [x](https://evil.test) ``.',
+    'ClusterRole `` ` [x](https://evil.test) @ada ``: `Invalid`.',
   )
 })
