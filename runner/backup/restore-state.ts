@@ -31,16 +31,15 @@ export async function restoreState(
   { target }: Pick<RestoreStep, 'target'>,
   contents: BackupContents,
 ): Promise<RestoreState> {
-  const { stdout, problem } = await tryScript(lan, target, INSPECT, {
+  const { stdout } = await tryScript(lan, target, INSPECT, {
     timeoutMs: INSPECT_TIMEOUT_MS,
     parameters: { ID: backupId(contents) },
     tolerate: ['ssh.unreachable', 'ssh.host-key-unknown'],
   })
-  if (problem !== undefined) return 'unseen'
-  return REPORTED_STATES.find((state) => state === stdout.trim()) ?? 'free'
+  return REPORTED_STATES.find((state) => state === stdout.trim()) ?? 'unseen'
 }
 
-const REPORTED_STATES = ['begun', 'begun-other', 'done', 'occupied'] as const satisfies readonly RestoreState[]
+const REPORTED_STATES = ['free', 'begun', 'begun-other', 'done', 'occupied'] as const satisfies readonly RestoreState[]
 
 /** A single-line identifier that is unique to a backup. */
 export function backupId({ manifest }: BackupContents): string {

@@ -1,4 +1,4 @@
-import { Problem } from '../../src/core/base/problem.ts'
+import { isProblem, Problem } from '../../src/core/base/problem.ts'
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import type { Step } from '../../src/core/model/step.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
@@ -9,7 +9,7 @@ import type { Lan } from '../lan/lan.ts'
 import { isLeaving } from './node-mark.ts'
 import { kubeletAlive } from '../host/kubelet-alive.ts'
 import { assertNoLastReplica } from './volume-gate.ts'
-import { tryScript } from '../host/run-script.ts'
+import { inspectionFailure, runScript } from '../host/run-script.ts'
 
 const TIMEOUT_MS = 10 * 60_000
 const INSPECT_TIMEOUT_MS = 60_000
@@ -53,9 +53,11 @@ async function withOwnTarget(
 
 /** The host's ownership marker and trusted CA. `undefined` if it is unreachable. */
 async function inspectOwner(target: SshTarget, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
-  const options = { timeoutMs: INSPECT_TIMEOUT_MS, signal, tolerate: ['ssh.unreachable'] }
-  const { stdout, problem } = await tryScript(lan, target, INSPECT_OWNER, options)
-  return problem === undefined ? stdout : undefined
+  const options = { timeoutMs: INSPECT_TIMEOUT_MS, signal, failure: inspectionFailure(target.machine) }
+  return await runScript(lan, target, INSPECT_OWNER, options).catch((error: unknown) => {
+    if (isProblem(error, 'ssh.unreachable')) return undefined
+    throw error
+  })
 }
 
 /**

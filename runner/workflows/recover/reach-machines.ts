@@ -2,7 +2,7 @@ import { Problem } from '../../../src/core/base/problem.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { sshFingerprint } from '../../../src/secrets/ssh-key.ts'
 import { discoverHostKey } from '../../host/discover-host-key.ts'
-import { outputField, tryScript } from '../../host/run-script.ts'
+import { inspectionFailure, outputField, runScript } from '../../host/run-script.ts'
 import { shellScript } from '../../host/shell-script.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -38,7 +38,8 @@ async function reach(machine: Machine, lan: Lan): Promise<ReachedMachine> {
   const { name } = machine
   const target = targetOf(machine, lan)
   const readFence = async (): Promise<number> => {
-    const { stdout } = await tryScript(lan, target, READ_FENCE, { timeoutMs: LOGIN_TIMEOUT_MS })
+    const options = { timeoutMs: LOGIN_TIMEOUT_MS, failure: inspectionFailure(name) }
+    const stdout = await runScript(lan, target, READ_FENCE, options)
     return Number(/^\d{1,12}$/.exec(outputField(stdout, 'fence'))?.[0] ?? 0)
   }
   try {

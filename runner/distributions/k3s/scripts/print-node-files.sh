@@ -3,5 +3,9 @@
 # are useful to administrators.
 
 echo "kubernetes=$(k3s --version | sed -n '1s/^k3s version \([^ ]*\).*/\1/p')"
-small_files() { find /etc/rancher/k3s /etc/rancher/node /var/lib/rancher/k3s/server/token /var/lib/rancher/k3s/server/cred /var/lib/rancher/k3s/server/tls -type f -size -200k -not -path '*/temporary-certs/*' 2>/dev/null | sort; }
+small_files() {
+  for top in /etc/rancher/k3s /etc/rancher/node /var/lib/rancher/k3s/server/token /var/lib/rancher/k3s/server/cred /var/lib/rancher/k3s/server/tls; do
+    if [ -e "$top" ]; then find "$top" -type f -size -200k -not -path '*/temporary-certs/*' || return 1; fi
+  done
+}
 source ../../../backup/scripts/print-files.sh

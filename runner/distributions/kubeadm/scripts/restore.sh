@@ -26,12 +26,19 @@ ready() {
   done
   return 1
 }
+runtime_responds() {
+  case "$socket" in
+    *crio*) crictl ps -q --name '^etcd$' --state Running >/dev/null ;;
+    *) ctr -n k8s.io tasks ls >/dev/null ;;
+  esac
+}
 # Containers outlive the kubelet. etcd must not write while its data is moved, possibly to another file system.
 stop_etcd() {
   systemctl stop kubelet
   for attempt in $(seq 60); do
     container=$(running_container etcd)
-    if [ -z "$container" ]; then return 0; fi
+    # A runtime that does not respond lists no container either.
+    if [ -z "$container" ] && runtime_responds; then return 0; fi
     if [ "$attempt" -le 30 ]; then signal=SIGTERM; else signal=SIGKILL; fi
     case "$socket" in
       *crio*) crictl stop --timeout 30 "$container" >/dev/null || true ;;

@@ -11,5 +11,5 @@ status=$(kube exec "etcd-$NODE" -c etcd -- etcdutl snapshot status "$file" -w js
 echo "status=$status"
 source ../../../backup/scripts/describe-snapshot.sh
 echo "kubernetes=$(kubeadm version -o short)"
-small_files() { find /etc/kubernetes -type f -size -200k -not -path '/etc/kubernetes/tmp/*' | sort; }
+small_files() { find /etc/kubernetes -type f -size -200k -not -path '/etc/kubernetes/tmp/*'; }
 source ../../../backup/scripts/print-files.sh

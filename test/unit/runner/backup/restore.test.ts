@@ -71,6 +71,27 @@ describe('restoring the only control plane of a cluster with a worker', () => {
     expect(site.world.hosts.mutations('cp-1')).not.toContain('kubeadm reset')
   })
 
+  /** Runs `body` while a command on the control plane is replaced by a script. */
+  async function withCommand(name: string, script: string, body: () => Promise<void>): Promise<void> {
+    site.world.hosts.writeFile('cp-1', `/usr/local/sbin/${name}`, `#!/bin/bash\n${script}\n`, 0o755)
+    try {
+      await body()
+    } finally {
+      await site.world.hosts.runAsRoot('cp-1', `rm /usr/local/sbin/${name}`)
+    }
+  }
+
+  test.each([
+    ['read', 'base64', 'exit 1'],
+    ['listed', 'find', 'echo /etc/kubernetes/pki/ca.key; exit 1'],
+  ])('takes no backup if the keys cannot all be %s', (_, command, script) =>
+    withCommand(command, script, async () => {
+      const request = { ...step, recipients: record.recipients, keep: 1, reason: 'by hand' }
+      await expect(takeBackup(site.lan, request)).rejects.toMatchObject({ code: 'backup.snapshot' })
+      expect(site.lan.backups.list()).toEqual([record])
+    }),
+  )
+
   test('restores everything on a reinstalled machine', async () => {
     const host = site.world.hosts.host('cp-1')
     // Simulate a reinstall: kubeadm's files, the data and Slipway's markers are gone.
@@ -154,4 +175,12 @@ describe('restoring the only control plane of a cluster with a worker', () => {
     await restore()
     expect(site.world.hosts.mutations('cp-1').filter((what) => what.startsWith('kubeadm'))).toEqual(before)
   })
+
+  test('leaves the data of etcd in place if the container runtime cannot say that it has stopped', () =>
+    withCommand('ctr', '[ "$3" = containers ]', async () => {
+      const { disk } = site.world.hosts.host('cp-1')
+      disk.put('/var/lib/etcd/member/wal/1.wal', 'being written', 0o600)
+      await expect(restore(true)).rejects.toThrow('restoring home on cp-1')
+      expect(disk.text('/var/lib/etcd/member/wal/1.wal')).toBe('being written')
+    }))
 })
