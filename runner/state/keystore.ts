@@ -26,7 +26,7 @@ import { newSshKeyOfType, readAnySshKey } from '../../src/secrets/ssh-key-of-typ
  */
 export interface Keystore {
   readonly directory: string
-  /** Returns `undefined` if the file does not exist. */
+  /** Returns `undefined` if the file does not exist, and throws if that cannot be determined. */
   read(name: string): string | undefined
   /** Replaces a file atomically and durably. */
   write(name: string, text: string): void
@@ -92,8 +92,9 @@ export function fileKeystore(directory: string): Keystore {
     }
     return staged
   }
+  // Not existsSync, which is also false without permission: a cluster would then seem to have no kubeconfig or keys.
   const read = (name: string): string | undefined =>
-    existsSync(path(name)) ? readFileSync(path(name), 'utf8') : undefined
+    statSync(path(name), { throwIfNoEntry: false }) && readFileSync(path(name), 'utf8')
   return {
     directory,
     path,

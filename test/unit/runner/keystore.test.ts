@@ -1,4 +1,4 @@
-import fs, { mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import fs, { mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -45,4 +45,12 @@ test('keeps the previous file and leaves no temporary file on a full disk', asyn
   await expect(keys.readOrCreate('other', async () => LONG)).rejects.toThrow('ENOSPC')
   expect(keys.read('kubeconfig')).toBe('before')
   expect(readdirSync(folder)).toEqual(['format', 'kubeconfig'])
+})
+
+test('does not report a file as missing if its directory cannot be read', () => {
+  const keys = fileKeystore(folder)
+  expect(keys.read('clusters/kubeconfig')).toBeUndefined()
+  // Permissions would not stop root.
+  symlinkSync('clusters', join(folder, 'clusters'))
+  expect(() => keys.read('clusters/kubeconfig')).toThrow('ELOOP')
 })
