@@ -13,7 +13,7 @@ import {
   type RunnerDocument,
 } from '../state/documents.ts'
 import type { TaskDefinition } from '../tasks/task.ts'
-import { backupEvents } from './backup-events.ts'
+import { backupEvents, hasBusyRunner } from './backup-events.ts'
 import { dailyFrom } from './daily.ts'
 import {
   certificateEvent,
@@ -87,7 +87,7 @@ export const watchClusterTask: TaskDefinition<z.infer<typeof WATCH_CLUSTER.key>>
     const pausedSince = maintenanceSince(await enrolledRunners(app, repo), name, now)
     const reminder = pausedSince === undefined ? undefined : dailyFrom(after(pausedSince, LONG_PAUSE_MS), now)
     if (reminder) upcoming.push(reminder.next)
-    const backups = facts && backupEvents(inspection?.spec, facts, job?.since, now)
+    const backups = facts && backupEvents(inspection?.spec, facts, job?.since, now, await hasBusyRunner(app, repo, now))
     if (backups?.isScheduled) upcoming.push(after(now, RECHECK_BACKUPS_MS))
     const certificates = certificateRows(name, facts)
     const rotated = rows.filter((row) => row.state === 'in use' && !certificates.some(({ what }) => what === row.what))

@@ -14,5 +14,5 @@ export async function backupStatus(
   if (spec?.backup === undefined) return undefined
   const id = (await store.get<ClusterDocument>(keys.cluster(repo, facts.cluster)))?.value.job
   const job = id === undefined ? undefined : (await store.get<JobDocument>(keys.job(id)))?.value
-  return backupState(spec, facts, job?.since)
+  return backupState(spec, facts, job?.since, await store.now())
 }

@@ -190,8 +190,9 @@ function certificates(keys: readonly KeyRow[], now: number): Markup {
 }
 
 function databaseDumps({ facts }: ClusterView, now: number): readonly Content[] {
-  const drills = facts ? drillStates(facts.facts) : []
-  return (facts ? dumpStates(facts.facts) : []).map(({ component, schedule, newest, overdue }) => {
+  const at = new Date(now).toISOString()
+  const drills = facts ? drillStates(facts.facts, at) : []
+  return (facts ? dumpStates(facts.facts, at) : []).map(({ component, schedule, newest, overdue }) => {
     const current: Status = newest === undefined ? ['quiet', 'None yet'] : ['good', 'Up to date']
     const drill = drills.find((one) => one.component === component)
     return section(

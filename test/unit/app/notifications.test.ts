@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
 import { recordDeployKey } from '../../../src/app/deploy-keys/deploy-key-records.ts'
 import { forgeProblem } from '../../../src/forge/forge-problem.ts'
+import { after as later } from '../../../src/app/app.ts'
+import { backupEvents, hasBusyRunner } from '../../../src/app/notify/backup-events.ts'
+import { type InspectionDocument, keys } from '../../../src/app/state/documents.ts'
 import { buildHandler } from '../../../src/http/handler.ts'
 import { POLICY_FILE } from '../../../src/core/spec/layout.ts'
 import type { Facts } from '../../../src/core/model/facts.ts'
@@ -184,7 +187,7 @@ async function backedUp() {
   }
   const first = await withBackup()
   await site.upload(first)
-  return { ...site, first, withBackup }
+  return { ...site, spec, first, withBackup }
 }
 
 test('reports a backup as overdue when no more facts arrive, but not after an outage of the app', async () => {
@@ -196,6 +199,20 @@ test('reports a backup as overdue when no more facts arrive, but not after an ou
   expect(phone.of('backup.overdue')).toEqual([])
   await h.wait(24 * HOUR_MS)
   expect(phone.of('backup.overdue')).toMatchObject([{ text: expect.stringContaining('has not reported on home') }])
+})
+
+test('gives a runner time for the backup that a job has held up, but not for ever', async () => {
+  const { h, runner, phone, upload, spec, first } = await backedUp()
+  await merged(h, { branch: 'add-w-2', spec: spec.replace(homeSpec(), homeSpec(['w-1', 'w-2'])) })
+  await runner.take()
+  h.advance(4 * HOUR_MS)
+  const now = await h.app.store.now()
+  expect(await hasBusyRunner(h.app, h.forge.repo, now)).toBe(true)
+  await upload(first, 0)
+  expect(phone.of('backup.overdue')).toEqual([])
+  const schedule = (await h.app.store.get<InspectionDocument>(keys.inspection(h.forge.repo, 'home')))?.value.spec
+  const whileBusy = (hours: number) => backupEvents(schedule, first, now, later(now, hours * HOUR_MS), true).presumed
+  expect([whileBusy(4).length, whileBusy(6).length]).toEqual([0, 1])
 })
 
 test('reports a backup as overdue while the API is unreachable', async () => {

@@ -301,22 +301,22 @@ test('shows an overdue backup in the list, on the cluster page and in a plan, bu
   const { recipient } = await newAgeKey()
   const spec = `${homeSpec()}  backup: { etcd: { schedule: '0 3 * * *', recipients: [${recipient}] } }\n`
   await merged(h, { spec })
-  const facts = await finishRun(h, runner, spec)
+  await finishRun(h, runner, spec)
   const ada = visitor(h)
   await ada.signIn()
   const comment = async (branch: string) =>
     (await pullRequestOf(h, await openAndPlan(h, { branch, spec: `${spec}# ${branch}\n` })))?.comment
   expect(await ada.text('/')).not.toContain('overdue')
   expect(await comment('early')).not.toContain('overdue')
+  // No newer facts arrive.
   h.advance(2 * 3_600_000)
-  await runner.facts({ ...facts, takenAt: await h.app.store.now() })
   await ada.signIn()
   expect(await comment('late')).toContain('no backup yet, overdue')
   expect(await ada.text('/')).toMatch(/overdue.*<small>backup</s)
   expect(await ada.text(`/clusters/github/${h.forge.repo.id}/home`)).toMatch(/Backups.*Overdue.*0 3 \* \* \*/s)
 })
 
-test('shows why a restore drill failed', async () => {
+test('shows why a restore drill failed, and a dump as overdue when no more facts arrive', async () => {
   const h = await harness()
   const runner = await enrolled(h)
   await merged(h)
@@ -329,6 +329,11 @@ test('shows why a restore drill failed', async () => {
   const ada = visitor(h)
   await ada.signIn()
   expect(await ada.text(`/clusters/github/${h.forge.repo.id}/home`)).toMatch(/Restore drill.*Failed: .* is stale/s)
+  h.advance(2 * 24 * 3_600_000)
+  await ada.signIn()
+  expect(await ada.text(`/clusters/github/${h.forge.repo.id}/home`)).toMatch(
+    /Dumps of postgresql.*Overdue.*Restore drill/s,
+  )
 })
 
 test("marks a node that a waiting run destroys, and shows the pull request's title only to readers", async () => {
