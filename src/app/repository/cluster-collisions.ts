@@ -102,9 +102,10 @@ async function clusterTexts(
   try {
     texts = await forgeOf(app, info).readFiles(info, commit, names.map(clusterFile).flatMap(yamlNames))
   } catch (error) {
-    // An unreadable file is reported on the pull request that adds it.
+    // An unreadable file is reported on the pull request that adds it, and must not hide the other clusters.
     permanentProblem(error)
-    return []
+    if (names.length === 1) return []
+    return (await Promise.all(names.map((name) => clusterTexts(app, info, { commit, trees }, [name])))).flat()
   }
   return names.map((cluster) => {
     const { file, text = '' } = pickFile(clusterFile(cluster), texts)
