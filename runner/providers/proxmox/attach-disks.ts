@@ -3,12 +3,12 @@ import { DISK_SERIAL } from '../../../src/core/settings/extra-disk.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { ExtraDisk } from '../../../src/core/spec/cluster-spec.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import { monotonicNow } from '../../../src/ports/clock.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { bootDisk, disksOf, type VmDisk } from './disk.ts'
 import { missingVm, ownedVm, existingVm, vmPath } from './owned-vm.ts'
+import { taskOptions } from './running-tasks.ts'
 import { proxmoxApi } from './connect.ts'
 
 /** Storages that preallocate take minutes for a large disk. */
@@ -26,7 +26,7 @@ export const attachDisks: Action<'attach-disks', Lan> = {
   async apply(step, lan, context) {
     const api = proxmoxApi(lan, step.connection)
     const vm = await existingVm(api, step, lan.clock, context)
-    const options = () => ({ timeoutMs: context.deadline - monotonicNow(lan.clock), signal: context.signal })
+    const options = () => taskOptions(lan, context)
     const missing = step.disks.filter((disk) => find(disksOf(vm), disk) === undefined)
     if (missing.length > 0)
       await api.change(

@@ -1,9 +1,8 @@
 import { Problem } from '../../../src/core/base/problem.ts'
-import { monotonicNow } from '../../../src/ports/clock.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { isTaskRunning } from './running-tasks.ts'
+import { isTaskRunning, taskOptions } from './running-tasks.ts'
 import { proxmoxApi } from './connect.ts'
 
 /** Allows for 700 MB over a slow connection, after waiting for another download on the same node. */
@@ -41,11 +40,7 @@ export const fetchImage: Action<'fetch-image', Lan> = {
         filename: file,
         ...(checksum === undefined ? {} : { checksum: checksum.value, 'checksum-algorithm': checksum.algorithm }),
       },
-      {
-        timeoutMs: context.deadline - monotonicNow(lan.clock),
-        signal: context.signal,
-        progress: (text) => context.progress(text),
-      },
+      taskOptions(lan, context),
     )
   },
 }

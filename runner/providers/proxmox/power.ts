@@ -10,6 +10,7 @@ import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { proxmoxApi } from './connect.ts'
 import { offlineNodes, readNodes } from './nodes.ts'
 import { isBeingCreated, ownedVm, vmPath } from './owned-vm.ts'
+import { taskOptions } from './running-tasks.ts'
 
 /** The HA manager works in rounds of 10 s. */
 const HA_START_WITHIN_MS = 2 * 60_000
@@ -62,23 +63,41 @@ function powerOf(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan): Power {
   }
 }
 
-/** Starts a VM. It is not an error if a user, or an earlier request whose response was lost, has started it already. */
+/**
+ * Starts a VM. It is not an error if a user, or an earlier request whose response was lost, has started it already.
+ * @throws Problem `proxmox.vm-off` if the HA manager has given up on it.
+ */
 export async function powerOn(api: ProxmoxApi, vm: ProxmoxVm, lan: Lan, context: ActionContext): Promise<void> {
-  const { signal, deadline } = context
+  assertNoHaError(vm)
   try {
-    await api.change(
-      'POST',
-      `${vmPath(vm)}/status/start`,
-      {},
-      { timeoutMs: deadline - monotonicNow(lan.clock), signal },
-    )
+    await api.change('POST', `${vmPath(vm)}/status/start`, {}, taskOptions(lan, context))
   } catch (error) {
     if (!(error instanceof Problem) || !/already running/.test(error.what)) throw error
   }
   // For an HA-managed VM, the task only queues a request. If the VM stays off, the step's check reports it.
-  await waitFor(lan.clock, { signal, withinMs: HA_START_WITHIN_MS, orElse: () => undefined }, async () =>
-    (await api.findVm(vm.vmid))?.running === false ? pending(`waiting for VM ${vm.vmid} to start`) : undefined,
-  )
+  const { signal } = context
+  await waitFor(lan.clock, { signal, withinMs: HA_START_WITHIN_MS, orElse: () => undefined }, async () => {
+    const now = await api.findVm(vm.vmid)
+    if (now?.running !== false) return undefined
+    assertNoHaError(now)
+    return pending(`waiting for VM ${vm.vmid} to start`)
+  })
+}
+
+function assertNoHaError(vm: ProxmoxVm): void {
+  if (vm.running || vm.haState !== 'error') return
+  throw new Problem({
+    code: 'proxmox.vm-off',
+    what: `VM ${vm.vmid} is off on ${vm.node}, and the HA manager has given up on it`,
+    remedy: `Fix the error of its last start task. ${haErrorRemedy(vm)}`,
+    next: 'apply',
+    retry: 'later',
+  })
+}
+
+/** Clearing the HA state `error` needs Sys.Console on /, which the token does not have. */
+export function haErrorRemedy({ node, vmid }: Pick<ProxmoxVm, 'node' | 'vmid'>): string {
+  return `As root on ${node}, run \`ha-manager set vm:${vmid} --state disabled\`, and once \`ha-manager status\` shows that, \`ha-manager set vm:${vmid} --state started\`.`
 }
 
 /** Shuts a VM down, and powers it off if the guest takes longer than `graceSeconds`. */
@@ -97,10 +116,10 @@ async function requestShutdown(
   vm: ProxmoxVm,
   parameters: { readonly timeout: number; readonly forceStop?: 1 },
   lan: Lan,
-  { signal, deadline }: ActionContext,
+  context: ActionContext,
 ): Promise<void> {
-  const options = { timeoutMs: deadline - monotonicNow(lan.clock), signal }
-  await api.change('POST', `${vmPath(vm)}/status/shutdown`, parameters, options)
+  const { signal, deadline } = context
+  await api.change('POST', `${vmPath(vm)}/status/shutdown`, parameters, taskOptions(lan, context))
   // For an HA-managed VM, the task only queues a request.
   await waitFor(lan.clock, { signal, deadline }, async () =>
     (await api.findVm(vm.vmid))?.running === true ? pending(`waiting for VM ${vm.vmid} to stop`) : undefined,

@@ -6,7 +6,7 @@ import type { VmSize } from '../../state/keys.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { coresOf, memoryMiB } from './disk.ts'
 import { existingVm, vmPath, type VmName } from './owned-vm.ts'
-import { powerOn } from './power.ts'
+import { haErrorRemedy, powerOn } from './power.ts'
 import { taskOptions } from './running-tasks.ts'
 
 /** A start that fails for a temporary reason is repeated before the resize is undone. */
@@ -70,12 +70,11 @@ async function restore(
     })
   }
   const off = { code: 'proxmox.vm-off', where: machine, next: 'apply', retry: 'later' } as const
-  // Clearing that state needs Sys.Console on /, which the token does not have.
   if (haState === 'error')
     throw new Problem({
       ...off,
       what: `VM ${vmid} is off on ${node}. It did not start with its new size and has its previous size again, but the HA manager has given up on it`,
-      remedy: `As root on ${node}, run \`ha-manager set vm:${vmid} --state disabled\`, and once \`ha-manager status\` shows that, \`ha-manager set vm:${vmid} --state started\`. ${reduce}`,
+      remedy: `${haErrorRemedy({ node, vmid })} ${reduce}`,
     })
   throw new Problem({
     ...off,

@@ -10,7 +10,7 @@ export function taskOptions(lan: Lan, context: ActionContext): TaskOptions {
     timeoutMs: context.deadline - monotonicNow(lan.clock),
     signal: context.signal,
     progress: (text) => context.progress(text),
-    warn: context.warn,
+    warn: context.warn ?? ((text) => context.progress(text)),
   }
 }
 
