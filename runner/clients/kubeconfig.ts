@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { Problem } from '../../src/core/base/problem.ts'
-import { yamlValue } from '../../src/core/base/yaml-documents.ts'
+import { tryYaml } from '../../src/core/base/yaml-documents.ts'
 
 /** The server, CA and client certificate from a kubeconfig. */
 export interface Kubeconfig {
@@ -53,14 +53,6 @@ export function readKubeconfig(text: string): Kubeconfig {
     server: cluster.server,
     ca: cluster['certificate-authority-data'],
     clientCertificate: { cert: user['client-certificate-data'], key: user['client-key-data'] },
-  }
-}
-
-function tryYaml(text: string): unknown {
-  try {
-    return yamlValue(text)
-  } catch {
-    return undefined
   }
 }
 

@@ -1,7 +1,7 @@
 import { createHash, X509Certificate } from 'node:crypto'
 import * as z from 'zod'
 import { Problem } from '../../src/core/base/problem.ts'
-import { yamlValue } from '../../src/core/base/yaml-documents.ts'
+import { tryYaml } from '../../src/core/base/yaml-documents.ts'
 
 const Kubeconfig = z.looseObject({
   clusters: z.array(z.looseObject({ cluster: z.looseObject({ 'certificate-authority-data': z.string() }) })).min(1),
@@ -9,7 +9,7 @@ const Kubeconfig = z.looseObject({
 
 /** The cluster's CA certificate in PEM format, as the kubeconfig embeds it. */
 export function certificateAuthority(kubeconfig: string): Buffer {
-  const parsed = Kubeconfig.safeParse(yamlValue(kubeconfig))
+  const parsed = Kubeconfig.safeParse(tryYaml(kubeconfig))
   const data = parsed.success ? parsed.data.clusters[0]?.cluster['certificate-authority-data'] : undefined
   if (data === undefined)
     throw new Problem({

@@ -5,7 +5,7 @@ import { gatesFlag } from '../../src/core/catalog/feature-gates.ts'
 import { yamlDocument } from '../../src/core/gitops/manifest.ts'
 import type { GateFlags } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/base/problem.ts'
-import { yamlValue } from '../../src/core/base/yaml-documents.ts'
+import { tryYaml } from '../../src/core/base/yaml-documents.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 
 type Document = Readonly<Record<string, unknown>>
@@ -89,12 +89,8 @@ async function read(kube: KubeApi, { name, key }: Location): Promise<Document | 
   const data = (await kube.get(configMap(name)))?.['data']
   const text = isRecord(data) ? data[key] : undefined
   if (typeof text !== 'string') return undefined
-  try {
-    const document: unknown = yamlValue(text)
-    if (isRecord(document)) return document
-  } catch {
-    // Reported below.
-  }
+  const document = tryYaml(text)
+  if (isRecord(document)) return document
   throw unreadable(name)
 }
 

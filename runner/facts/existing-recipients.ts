@@ -1,6 +1,6 @@
 import { isRecord } from '../../src/core/base/records.ts'
 import type { GitopsFacts } from '../../src/core/model/facts.ts'
-import { Problem } from '../../src/core/base/problem.ts'
+import { isProblem } from '../../src/core/base/problem.ts'
 import type { ExistingEngine } from '../../src/core/spec/cluster-spec.ts'
 import { readAgeKeyFile } from '../../src/secrets/age.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
@@ -10,16 +10,18 @@ const MAX_LISTED = 50
 
 /**
  * The public halves of the age keys that the user's Flux decrypts with. Absent unless they are all that it can decrypt
- * with, and unless the runner may read the Secret, which is optional.
+ * with. The runner need not be allowed to read the Secret.
  */
 export async function existingRecipients(
   { namespace, decryptionSecret: name }: ExistingEngine,
   kube: KubeApi,
-): Promise<Pick<GitopsFacts, 'recipients' | 'malformedKeys'>> {
+): Promise<Pick<GitopsFacts, 'recipients' | 'recipientsUnknown' | 'malformedKeys'>> {
   if (name === undefined) return {}
   const secret = await kube.get({ apiVersion: 'v1', kind: 'Secret', namespace, name }).catch((error: unknown) => {
-    if (!(error instanceof Problem) || error.code !== 'kube.forbidden') throw error
+    if (isProblem(error, 'kube.forbidden')) return 'forbidden' as const
+    throw error
   })
+  if (secret === 'forbidden') return { recipientsUnknown: true }
   const entries = Object.entries(isRecord(secret?.['data']) ? secret['data'] : {})
   const files = await Promise.all(
     entries

@@ -3,7 +3,7 @@ import type { KubeObject } from '../../src/core/model/component.ts'
 import type { KubernetesFacts } from '../../src/core/model/facts.ts'
 import { KUBELET_PODS, NODE_PREFIX } from '../../src/core/catalog/kubelet.ts'
 import { formatSubnet, parseSubnet, rangeOf, subnetOf } from '../../src/core/base/ipv4.ts'
-import { yamlValue } from '../../src/core/base/yaml-documents.ts'
+import { tryYaml } from '../../src/core/base/yaml-documents.ts'
 import { extraArgument } from '../cluster/kubeadm-config.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 
@@ -20,18 +20,29 @@ export const FLANNEL = 'flannel.alpha.coreos.com/backend-type'
 type Settings = NonNullable<KubernetesFacts['made']>
 
 /**
- * The settings that a cluster was created with and cannot change. kubeadm stores them in ConfigMaps. For other clusters
- * they are inferred from allocated addresses.
+ * The settings that a cluster was created with and cannot change. kubeadm stores them in ConfigMaps. For other clusters,
+ * and if that is invalid, they are inferred from allocated addresses.
  * @see
  * https://kubernetes.io/docs/reference/setup-tools/kubeadm/implementation-details/#save-the-kubeadm-clusterconfiguration-in-a-configmap-for-later-reference
  */
 export async function immutableSettings(kube: KubeApi, nodes: readonly KubeObject[]): Promise<Settings> {
-  const config = dataOf(await kube.get(configMap('kubeadm-config')))['ClusterConfiguration']
-  if (config !== undefined) {
-    const kubelet = dataOf(await kube.get(configMap('kubelet-config')))['kubelet']
-    const proxy = dataOf(await kube.get(configMap('kube-proxy')))['config.conf']
-    return fromKubeadm(parseDocument(config), parseDocument(kubelet), parseDocument(proxy))
+  const invalid: string[] = []
+  const read = async (name: string, key: string): Promise<Document | undefined> => {
+    const yaml = dataOf(await kube.get(configMap(name)))[key]
+    const document = tryYaml(yaml ?? '')
+    if (isRecord(document)) return document
+    if (yaml !== undefined) invalid.push(name)
+    return undefined
   }
+  const config = await read('kubeadm-config', 'ClusterConfiguration')
+  const settings =
+    config === undefined
+      ? await fromAllocations(kube, nodes)
+      : fromKubeadm(config, await read('kubelet-config', 'kubelet'), await read('kube-proxy', 'config.conf'))
+  return invalid.length === 0 ? settings : { ...settings, invalidConfigMaps: invalid }
+}
+
+async function fromAllocations(kube: KubeApi, nodes: readonly KubeObject[]): Promise<Settings> {
   const service = await kube.get({ apiVersion: 'v1', kind: 'Service', namespace: 'default', name: 'kubernetes' })
   const address = isRecord(service?.['spec']) ? text(service['spec']['clusterIP']) : undefined
   const corefile = dataOf(await kube.get(configMap('coredns')))['Corefile'] ?? ''
@@ -48,7 +59,7 @@ export async function immutableSettings(kube: KubeApi, nodes: readonly KubeObjec
 
 type Document = Readonly<Record<string, unknown>>
 
-function fromKubeadm(cluster: Document, kubelet: Document, proxy: Document): Settings {
+function fromKubeadm(cluster: Document, kubelet: Document = {}, proxy: Document = {}): Settings {
   const networking = isRecord(cluster['networking']) ? cluster['networking'] : {}
   const names = isRecord(cluster['apiServer']) ? cluster['apiServer']['certSANs'] : undefined
   const { kind, maxPods = KUBELET_PODS, featureGates } = kubelet
@@ -74,16 +85,6 @@ function gatesOf(gates: unknown): Readonly<Record<string, boolean>> {
       .flatMap(([gate, on]) => (text(gate) !== undefined && typeof on === 'boolean' ? [[gate, on] as const] : []))
       .slice(0, MAX_NAMES),
   )
-}
-
-/** Invalid YAML counts as an empty document. */
-function parseDocument(yaml: string | undefined): Document {
-  try {
-    const document: unknown = yamlValue(yaml ?? '')
-    return isRecord(document) ? document : {}
-  } catch {
-    return {}
-  }
 }
 
 /** The smallest subnet that contains all of these. */

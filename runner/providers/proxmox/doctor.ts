@@ -9,7 +9,7 @@ import { missingPrivileges, neededPrivileges } from './doctor/privileges.ts'
 import { capacityFindings } from './inventory/capacity.ts'
 import { proxmoxInventory } from './inventory/facts.ts'
 import { proxmoxApi } from './connect.ts'
-import { nodeFindings } from './doctor/nodes.ts'
+import { fallbackFindings, nodeFindings } from './doctor/nodes.ts'
 import { storageFindings } from './doctor/storage.ts'
 import type { Inventory } from '../../lan/provider.ts'
 import { tagFindings } from './doctor/tags.ts'
@@ -61,6 +61,8 @@ async function providerFindings(
   if (findings.length === 1)
     findings.push({ about, state: 'fine', what: 'the token has every privilege that this cluster needs' })
   findings.push(...membership, ...(await tagFindings(about, api, machines)))
+  const connection = config.connections[provider.connection]
+  if (connection?.kind === 'proxmox') findings.push(...(await fallbackFindings(about, api, connection)))
   for (const [node, here] of Map.groupBy(machines, (machine) => machine.node))
     findings.push(
       ...(await storageFindings(about, api, node, provider, here)),

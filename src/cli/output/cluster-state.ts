@@ -40,6 +40,8 @@ export function clusterState(facts: Facts): string {
         `  deploy key ${deployKey.fingerprint}, ${deployKey.registered ? 'registered read-only' : 'not registered yet'}\n`,
       )
     if (recipient !== undefined) lines.push(`  secrets are encrypted to ${recipient}\n`)
+    if (gitops.recipientsUnknown)
+      lines.push('  the runner may not read the decryption Secret, so the recipients of files are not checked\n')
     for (const entry of gitops.malformedKeys ?? [])
       lines.push(
         `! ${visible(entry)} in the decryption Secret has a line that is not a valid age key\n  → Correct or remove that line. Until then, Slipway cannot check which files Flux can decrypt.\n`,

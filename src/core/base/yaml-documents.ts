@@ -97,9 +97,17 @@ function excessiveAlias(documents: readonly Document.Parsed[]): number | undefin
   return offset
 }
 
-/** Parses generated YAML, which has no duplicate keys or aliases. Checking for either takes quadratic time. */
-export function yamlValue(text: string): unknown {
-  return parse(text, { uniqueKeys: false, maxAliasCount: 0, prettyErrors: false, logLevel: 'silent' })
+/**
+ * Parses generated YAML, which has no duplicate keys or aliases. Checking for either takes quadratic time.
+ * @returns `undefined` if the text is invalid.
+ */
+export function tryYaml(text: string): unknown {
+  try {
+    // With the level `silent`, the library would ignore syntax errors and return a guess.
+    return parse(text, { uniqueKeys: false, maxAliasCount: 0, prettyErrors: false, logLevel: 'error' })
+  } catch {
+    return undefined
+  }
 }
 
 function duplicateKeys(document: Document.Parsed): YAMLParseError[] {

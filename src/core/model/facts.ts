@@ -199,8 +199,10 @@ export interface VmRemovalFacts {
   readonly snapshot?: string
   /** The nodes that hold ZFS replicas of its disks. */
   readonly replicatedTo?: readonly string[]
-  /** The backup jobs that list its ID, as far as the token can read them. */
+  readonly replicasUnknown?: true
+  /** The backup jobs that list its ID. */
   readonly backupJobs?: readonly string[]
+  readonly backupJobsUnknown?: true
 }
 
 export interface VmFacts extends VmRemovalFacts {
@@ -423,6 +425,8 @@ export interface KubernetesFacts {
     readonly maxPods?: number
     readonly featureGates?: Readonly<Record<string, boolean>>
     readonly proxyMode?: string
+    /** kubeadm's ConfigMaps that cannot be parsed, so that their settings are unknown. */
+    readonly invalidConfigMaps?: readonly string[]
   }
   /** The Cilium version, e.g. `1.19.3`. Absent if it is not installed or its image has no version tag. */
   readonly cilium?: string
@@ -450,6 +454,8 @@ export interface GitopsFacts {
   readonly recipient?: string
   /** Of the user's own Flux: every age key in its decryption Secret. Absent if that also holds other kinds of keys. */
   readonly recipients?: readonly string[]
+  /** The runner may not read that Secret. */
+  readonly recipientsUnknown?: true
   /** The entries of that Secret with a line that is not a valid age key. */
   readonly malformedKeys?: readonly string[]
   /** Of the user's own Flux: the SHA256 fingerprints of the SSH keys that it fetches with. Absent if unknown. */

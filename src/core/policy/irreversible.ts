@@ -68,6 +68,8 @@ function destroyedMachines(current: ClusterSpec | undefined, reverted: ClusterSp
 
 const ROTATION_BRANCH = /^slipway\/(?:identity|credential)-/
 
+const AGE_RECIPIENT = /age1[0-9a-z]+/g
+
 const ROTATE_AGAIN =
   'Rotate it again instead, with `/slipway rotate age-key` or `/slipway rotate credentials COMPONENT`.'
 
@@ -79,21 +81,31 @@ export function revertedRotation(headBranch: string): ProblemFields | undefined 
 
 /**
  * Refuses a revert that takes a cluster's present age key out of `.sops.yaml`, as that of a rotation by hand does.
+ * If the keys of an imported cluster could not be read, any recipient may be one of them.
  * @param current - The text of the changed files on the default branch.
  */
 export function droppedRecipient(
-  { cluster, gitops }: Facts,
+  { cluster, gitops, imported }: Facts,
   current: ReadonlyMap<string, string>,
   reverted: ReadonlyMap<string, string | null>,
 ): ProblemFields | undefined {
   const held = gitops?.recipients ?? (gitops?.recipient === undefined ? [] : [gitops.recipient])
-  const namesKey = (text: string | null | undefined): boolean => held.some((recipient) => text?.includes(recipient))
-  const config = [...reverted.keys()].find(
-    (path) => baseName(path) === '.sops.yaml' && namesKey(current.get(path)) && !namesKey(reverted.get(path)),
-  )
+  const isUnread = gitops?.recipientsUnknown ?? gitops?.malformedKeys ?? imported?.problem
+  const isUnknown = held.length === 0 && isUnread !== undefined
+  const losesKey = (path: string): boolean => {
+    const [before = '', after] = [current.get(path), reverted.get(path) ?? '']
+    if (isUnknown) return before.match(AGE_RECIPIENT)?.some((recipient) => !after.includes(recipient)) === true
+    return held.some((recipient) => before.includes(recipient)) && !held.some((recipient) => after.includes(recipient))
+  }
+  const config = [...reverted.keys()].find((path) => baseName(path) === '.sops.yaml' && losesKey(path))
   if (config === undefined) return undefined
-  return irreversible(
-    `\`${config}\` would lose the age key of \`${cluster}\`, which could then not decrypt its secrets`,
-    'To replace the key, comment `/slipway rotate age-key`.',
-  )
+  return isUnknown
+    ? irreversible(
+        `\`${config}\` would lose an age key, and the runner could not read which keys \`${cluster}\` decrypts with`,
+        'Check that the cluster has another key, then revert the commit yourself.',
+      )
+    : irreversible(
+        `\`${config}\` would lose the age key of \`${cluster}\`, which could then not decrypt its secrets`,
+        'To replace the key, comment `/slipway rotate age-key`.',
+      )
 }

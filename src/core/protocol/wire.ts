@@ -71,7 +71,9 @@ const vmRemovalFields = {
   protected: z.literal(true).optional(),
   snapshot: z.string().max(100).optional(),
   replicatedTo: ProxmoxNames.optional(),
+  replicasUnknown: z.literal(true).optional(),
   backupJobs: ProxmoxNames.optional(),
+  backupJobsUnknown: z.literal(true).optional(),
 }
 const Commit = z.string().regex(/^[0-9a-f]{40}$/)
 const InstantText = z.iso.datetime({ precision: 3 })
@@ -497,6 +499,7 @@ const CurrentFacts = z.strictObject({
           maxPods: z.int().optional(),
           featureGates: z.record(z.string().max(253), z.boolean()).optional(),
           proxyMode: z.string().max(253).optional(),
+          invalidConfigMaps: z.array(z.string().max(253)).max(10).optional(),
         })
         .optional(),
       cilium: z.string().max(60).optional(),
@@ -538,6 +541,7 @@ const CurrentFacts = z.strictObject({
       recipient: z.string().max(2100).optional(),
       recipients: z.array(z.string().max(2100)).max(50).optional(),
       sshKeys: z.array(z.string().max(100)).max(50).optional(),
+      recipientsUnknown: z.literal(true).optional(),
       malformedKeys: z.array(z.string().max(253)).max(50).optional(),
       status: z
         .strictObject({

@@ -147,6 +147,9 @@ describe('the state of a VM', () => {
     const loss = (state: VmRemovalFacts) => planOf(cluster(), withState(state)).destroys[0]!
     const full = loss({ snapshot: 'keep-me', replicatedTo: ['pve2'], backupJobs: ['nightly'] })
     expect(describeLoss(full)).toMatch(/snapshots.*keep-me.*replicas stay on pve2.*backup job nightly/)
+    const unknown = loss({ replicasUnknown: true, backupJobsUnknown: true })
+    expect(describeLoss(unknown)).toMatch(/replication jobs could not be read.*backup jobs could not be read/)
+    expect(unknown.fingerprint).toBe(loss({}).fingerprint)
     expect(full.fingerprint).not.toBe(loss({}).fingerprint)
     expect(full.fingerprint).toBe(loss({ snapshot: 'hourly-7' }).fingerprint)
   })

@@ -12,12 +12,16 @@ const NAME = /^[\w.:-]{1,100}$/
  */
 export async function readRemovalFacts(api: ProxmoxApi): Promise<(vm: ProxmoxVm) => VmRemovalFacts> {
   const [replications, backups] = await Promise.all([
-    ifReadable(api.get('/cluster/replication')).then(records),
-    ifReadable(api.get('/cluster/backup')).then(records),
+    ifReadable(api.get('/cluster/replication')),
+    ifReadable(api.get('/cluster/backup')),
   ])
   return ({ vmid, lock, config: { protection, parent } }) => {
-    const replicatedTo = names(replications.filter(({ guest }) => Number(guest) === vmid).map(({ target }) => target))
-    const listing = backups.filter((job) => String(job['vmid']).split(',').includes(String(vmid)))
+    const replicatedTo = names(
+      records(replications)
+        .filter(({ guest }) => Number(guest) === vmid)
+        .map(({ target }) => target),
+    )
+    const listing = records(backups).filter((job) => String(job['vmid']).split(',').includes(String(vmid)))
     const backupJobs = names(listing.map(({ id }) => id))
     const [snapshot] = names([parent])
     return {
@@ -26,6 +30,8 @@ export async function readRemovalFacts(api: ProxmoxApi): Promise<(vm: ProxmoxVm)
       ...(snapshot !== undefined && { snapshot }),
       ...(replicatedTo.length > 0 && { replicatedTo }),
       ...(backupJobs.length > 0 && { backupJobs }),
+      ...(replications === undefined && { replicasUnknown: true }),
+      ...(backups === undefined && { backupJobsUnknown: true }),
     }
   }
 }

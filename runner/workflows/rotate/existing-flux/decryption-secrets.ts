@@ -92,8 +92,11 @@ async function follows(source: KubeObject, branch: string, tip: string, mirror: 
   const commit = commitIn(revision)
   const isFrozen = field(source, 'spec', 'suspend') === true || field(source, 'spec', 'ref', 'commit') !== undefined
   if (commit === undefined || isFrozen || !revision.startsWith(`${branch}@`)) return false
-  // Git fails on a commit of another repository.
-  return mirror.isAncestor(commit, tip).catch(() => false)
+  return mirror.isAncestor(commit, tip).catch(async (error: unknown) => {
+    // Git fails on a commit of another repository. After any other failure, the source may still need the new key.
+    if (await mirror.has(commit)) throw error
+    return false
+  })
 }
 
 /** The title of a Kustomization's decryption Secret, or `undefined` if it uses the controller's own key. */

@@ -23,7 +23,13 @@ export function checkNodeLocalDns({ spec, facts }: PlanContext<Kubeadm>): readon
 /** One note for each changed setting that kubeadm reads only at cluster creation. Such a change is harmless. */
 export function ignoredSettingNotes({ spec, facts }: PlanContext<Kubeadm>): readonly string[] {
   const { kubernetes, endpoint, name } = spec
-  const { certSANs, proxyMode, maxPods, featureGates } = clusterOr(facts, 'last-seen')?.made ?? {}
+  const {
+    certSANs,
+    proxyMode,
+    maxPods,
+    featureGates,
+    invalidConfigMaps = [],
+  } = clusterOr(facts, 'last-seen')?.made ?? {}
   const missing = certSANs === undefined ? [] : endpoint.certSANs.filter((san) => !certSANs.includes(san))
   const differing: readonly (readonly [field: string, observed: string])[] = [
     ...(missing.length === 0 ? [] : [['endpoint.certSANs', `without ${missing.join(', ')}`] as const]),
@@ -35,6 +41,10 @@ export function ignoredSettingNotes({ spec, facts }: PlanContext<Kubeadm>): read
       : [['kubernetes.proxyMode', proxyMode] as const]),
   ]
   return [
+    ...invalidConfigMaps.map(
+      (map) =>
+        `The ConfigMap \`${map}\` cannot be parsed, so the spec was not compared with it. Fix it with \`kubectl -n kube-system edit configmap ${map}\``,
+    ),
     ...differing.map(
       ([field, observed]) =>
         `\`${field}\` stays ${observed}: it was set when ${name} was created, and Slipway does not change it later`,

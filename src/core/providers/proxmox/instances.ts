@@ -59,11 +59,13 @@ export function toInstance(spec: BuiltSpec, owned: OwnedVm): Instance {
 }
 
 /** Deleting a VM with `purge` removes its replication jobs without their replicas, and its ID from backup jobs. */
-function describeCopies({ replicatedTo, backupJobs }: OwnedVm): string {
+function describeCopies({ replicatedTo, replicasUnknown, backupJobs, backupJobsUnknown }: OwnedVm): string {
   return [
     ...(replicatedTo === undefined
       ? []
       : [`its ZFS replicas stay on ${listNames(replicatedTo)} until you delete them`]),
+    ...(replicasUnknown ? ['replication jobs could not be read, and any ZFS replicas stay'] : []),
+    ...(backupJobsUnknown ? ['backup jobs could not be read, and it is removed from any that list it'] : []),
     ...(backupJobs === undefined
       ? []
       : [`it is removed from the backup ${backupJobs.length === 1 ? 'job' : 'jobs'} ${listNames(backupJobs)}`]),

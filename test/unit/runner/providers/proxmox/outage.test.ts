@@ -3,12 +3,14 @@ import { createDialer } from '../../../../../runner/clients/dial.ts'
 import type { ProxmoxConnection } from '../../../../../runner/config.ts'
 import { withFormerHosts } from '../../../../../runner/facts/former-hosts.ts'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
-import type { ProxmoxApi } from '../../../../../runner/providers/proxmox/api.ts'
+import type { ProxmoxApi, ProxmoxVm } from '../../../../../runner/providers/proxmox/api.ts'
 import { proxmoxClient } from '../../../../../runner/providers/proxmox/client.ts'
 import { nodeFindings } from '../../../../../runner/providers/proxmox/doctor/nodes.ts'
 import { proxmoxApi } from '../../../../../runner/providers/proxmox/connect.ts'
 import { openEndpoints } from '../../../../../runner/providers/proxmox/endpoints.ts'
 import { proxmoxInventory } from '../../../../../runner/providers/proxmox/inventory/facts.ts'
+import { readRemovalFacts } from '../../../../../runner/providers/proxmox/inventory/removal-facts.ts'
+import { proxmoxFindings } from '../../../../../runner/providers/proxmox/doctor.ts'
 import { readNodes } from '../../../../../runner/providers/proxmox/nodes.ts'
 import { readQuorum } from '../../../../../runner/providers/proxmox/inventory/quorum.ts'
 import { unreachableVms } from '../../../../../runner/providers/proxmox/inventory/unreachable-vms.ts'
@@ -219,4 +221,20 @@ test('a request that fails late does not lead back to a node that has failed', a
   endpoints.leave(first)
   expect(endpoints.current().setting).toBe('connections.lab.fallbacks[1]')
   await endpoints.close()
+})
+
+test("the guide's token leaves backup jobs unknown, and doctor names the nodes that could be fallbacks", async () => {
+  await using site = await vmSite({ world: { proxmox: { nodes, tokens: [GUIDE_TOKEN] } } })
+  const vm = { vmid: 412, config: {} } as ProxmoxVm
+  expect((await readRemovalFacts(proxmoxApi(site.lan, 'lab')))(vm)).toEqual({ backupJobsUnknown: true })
+  const down = { get: () => Promise.reject(new Problem({ code: 'proxmox.refused', what: 'no', retry: 'now' })) }
+  expect((await readRemovalFacts(down as unknown as ProxmoxApi))(vm)).toMatchObject({ replicasUnknown: true })
+
+  const advice = async (more: Partial<ProxmoxConnection>) => {
+    const connections = { lab: { ...(site.config.connections['lab'] as ProxmoxConnection), ...more } }
+    const findings = await proxmoxFindings(site.spec, site.lan, { ...site.config, connections })
+    return findings.filter(({ remedy }) => remedy?.includes('connections.lab.fallbacks'))
+  }
+  expect(await advice({})).toMatchObject([{ state: 'warning', what: expect.stringContaining('pve1, pve2, pve3') }])
+  expect(await advice({ fallbacks: [{ url: 'https://10.4.0.3:8006' }] })).toEqual([])
 })
