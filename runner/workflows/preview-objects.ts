@@ -1,6 +1,7 @@
 // Renders the releases that a change affects, and dry-runs its objects. The change is untrusted: the cluster's address,
 // its mirrors and the allowed hosts come from the default branch and from `runner.yaml`.
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
+import { MASK, withPlainNumbers } from '../../src/core/base/mask-text.ts'
 import { Problem } from '../../src/core/base/problem.ts'
 import type { ReleaseGuess } from '../../src/core/gitops/rendered-review.ts'
 import type { ChangedObject } from '../../src/core/model/previews/dry-run.ts'
@@ -174,7 +175,7 @@ async function renderRelease(
   const { before, after, name } = release
   const [rejection] = rejections
   const secrets = [before, after].flatMap((one) => one?.secrets ?? []).toSorted((a, b) => b.length - a.length)
-  const message = secrets.reduce((text, secret) => text.replaceAll(secret, '(hidden)'), rejection?.message ?? '')
+  const message = secrets.reduce((text, one) => text.replaceAll(one, MASK), withPlainNumbers(rejection?.message ?? ''))
   for (const line of redact(message).split('\n')) if (line.trim() !== '') terminal?.warn(`helm, for ${name}: ${line}`)
   const isCertain =
     side === 'after' &&

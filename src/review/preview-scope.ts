@@ -227,6 +227,7 @@ function guessOf(
     file: after.file,
     line: after.line,
     revision: digest(inputsOf(before, after)),
+    values: [before?.values, after.values],
     storage: before === undefined ? 'none' : chartStorage(useOf(before, was)),
     notes,
     losses: [

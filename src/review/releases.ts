@@ -8,8 +8,9 @@
 //   for (const change of changes) await renderChange(context, change, files) // runner/clients/charts/render.ts
 import { componentsOf } from '../../templates/components/index.ts'
 import { joinPath } from '../core/base/paths.ts'
-import { type Fields, isRecord, isSet, textAt, textsAt, valueAt } from '../core/base/records.ts'
+import { type Fields, isSet, textAt, textsAt, valueAt } from '../core/base/records.ts'
 import { groupKind, isSameJson } from '../core/gitops/documents.ts'
+import { leavesOf } from '../core/gitops/hidden-values.ts'
 import { fleetReleaseName, fluxReleaseName } from '../core/gitops/release-names.ts'
 import {
   chartHost,
@@ -204,7 +205,7 @@ function complete(
     replacesDefaults: false,
     values: isEncrypted ? withoutCiphertext(merged) : merged,
     unknownValues: [...new Set([...(isEncrypted && unread.length === 0 ? [file] : unread), ...variables])],
-    secrets: textsIn(use.secrets).filter((text) => text !== '' && !text.startsWith('ENC[')),
+    secrets: secretsOf(use),
     includesCrds: true,
     ...settings,
     skipped: [...(settings.skipped ?? skipped), ...approximations(context)],
@@ -254,7 +255,9 @@ function withoutCiphertext({ sops: _metadata, ...values }: Fields): Fields {
   return mapStrings(values, (text) => (text.startsWith('ENC[') ? ENCRYPTED : text)) as Fields
 }
 
-function textsIn(value: unknown): readonly string[] {
-  if (typeof value === 'string') return [value]
-  return Array.isArray(value) || isRecord(value) ? Object.values(value).flatMap(textsIn) : []
+/** A number below 100 is a count or a switch, and hiding every field that equals it would hide too much. */
+function secretsOf({ secrets }: ChartUse): readonly string[] {
+  return leavesOf(secrets)
+    .map(({ text }) => text)
+    .filter((text) => !/^\d{0,2}$|^ENC\[/.test(text))
 }

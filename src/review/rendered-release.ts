@@ -2,6 +2,7 @@
 import type { Fields } from '../core/base/records.ts'
 import { listNames } from '../core/base/name-list.ts'
 import { isSameJson } from '../core/gitops/documents.ts'
+import { secretPlaces } from '../core/gitops/hidden-values.ts'
 import type { ChartRelease, SkippedFeature } from '../core/model/previews/chart-release.ts'
 import type { ChangedObject } from '../core/model/previews/dry-run.ts'
 import type { ObjectChange } from '../core/model/previews/object-change.ts'
@@ -9,6 +10,7 @@ import { PREVIEW_LIMITS, type PreviewedRelease, type RenderedLoss } from '../cor
 import { shorten } from '../core/report/escape.ts'
 import type { EngineName } from '../core/spec/cluster-spec.ts'
 import { compareObjects } from './compare/fields.ts'
+import { writtenToSecrets } from './compare/masking.ts'
 import { renderedId, renderedLosses } from './compare/rendered-losses.ts'
 import type { ScopedRelease } from './preview-scope.ts'
 
@@ -46,21 +48,23 @@ export function compareRendered(engine: EngineName, scoped: ScopedRelease, rende
     before &&
     renderedLosses(engine, { release: before, objects: renders.before }, { release: after, objects: renders.after })
   const gaps = gapNotes(scoped.name, sides)
-  const unchecked = [
-    ...gaps,
-    ...(renders.hasSchema ? [`The values of \`${scoped.name}\` are not checked against its chart's schema`] : []),
-  ]
+  const { unstable, unchangedSecrets = [] } = renders
+  const secretValues = secretPlaces(
+    sides.map(({ values }) => values),
+    writtenToSecrets([...renders.before, ...renders.after, ...unchangedSecrets]),
+  )
   const { before: old, after: now } = renders.versions
   const release: PreviewedRelease = {
     ...notRendered(scoped, undefined).release,
     versions: old && now && old !== now ? { before: old, after: now } : undefined,
     losses: limitLosses(scoped.name, lost?.losses ?? []),
-    notes: [...(lost?.notes ?? []).slice(0, PREVIEW_LIMITS.notes - unchecked.length), ...unchecked].map(cut),
+    notes: [...(lost?.notes ?? []).slice(0, PREVIEW_LIMITS.notes - gaps.length), ...gaps].map(cut),
     // With another name, namespace or chart the engine may uninstall the release, which deletes claims that render alike.
     isExact: gaps.length === 0 && sides.every((side) => isSameJson(identityOf(side), identityOf(after))),
+    hasSchema: renders.hasSchema,
+    secretValues: secretValues.length > 0 ? secretValues : undefined,
   }
   const secrets = sides.flatMap((side) => side.secrets ?? [])
-  const { unstable, unchangedSecrets } = renders
   const differences = compareObjects(renders.before, renders.after, { unstable, secrets, unchangedSecrets })
   const bases = new Map(renders.before.map((object) => [renderedId(object), object]))
   const approximate = !isComplete(after)

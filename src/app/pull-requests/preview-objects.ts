@@ -1,6 +1,7 @@
 // Requests the rendering and the dry run of what a pull request changes, and joins the result with the review.
 import type { Instant } from '../../core/base/instant.ts'
 import { canonical } from '../../core/base/canonical.ts'
+import { ALL_VALUES, hideValues, valuesAt } from '../../core/gitops/hidden-values.ts'
 import type { ManifestReview } from '../../core/gitops/manifest-review.ts'
 import { asOutdated, withRendered } from '../../core/gitops/rendered-review.ts'
 import { type ObjectsPreview, PREVIEW_LIMITS, type PreviewTask } from '../../core/model/previews/preview.ts'
@@ -63,8 +64,11 @@ export async function previewObjects(
     superseded.push(...lossKeys([{ ...own, losses: joined.superseded }]))
     const state = pull.fork ? 'fork' : task === offered ? stateOf(task && preview, now) : 'limit'
     const notes = withWarnings(joined.review.notes, scope, { state, task, result })
+    // The first version of a comment is emailed, so values wait until the render has shown which of them are secret.
+    const awaited = state === 'pending' && task?.charts === true ? scope.releases : []
+    const withheld = awaited.flatMap(({ values }) => valuesAt(values, [ALL_VALUES]))
     if (reviews.has(cluster) || notes.length > 0 || result !== undefined)
-      reviews.set(cluster, { ...joined.review, notes })
+      reviews.set(cluster, { ...hideValues(joined.review, withheld), notes })
   }
   return { manifests: [...reviews.values()], rendered, superseded, previews }
 }

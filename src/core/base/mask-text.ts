@@ -42,5 +42,9 @@ export function maskLine(line: string): string {
   return safe
 }
 
+/** Helm reads numbers as floats, so a template prints 48151623 as `4.8151623e+07`. */
+export const withPlainNumbers = (text: string): string =>
+  text.replace(/\d(?:\.\d{1,17})?e\+\d\d/g, (number) => String(Number(number)))
+
 /** Masks a line of a diff, and keeps its sign. */
 export const maskDiffLine = (line: string): string => line.charAt(0) + maskLine(line.slice(1))

@@ -8,6 +8,7 @@ import {
   type PreviewResult,
 } from '../model/previews/preview.ts'
 import { isSameJson } from './documents.ts'
+import { hideValues, valuesAt } from './hidden-values.ts'
 import type { DataLoss, ManifestReview } from './manifest-review.ts'
 
 /** A release that a change adds or alters, and what the review says of it without rendering it. */
@@ -20,6 +21,8 @@ export interface ReleaseGuess {
   readonly line: number
   /** Changes with what is rendered on either side. */
   readonly revision: string
+  /** Its values on each side. */
+  readonly values: readonly unknown[]
   /** Whether it has volume claims before the change. */
   readonly storage: 'likely' | 'possible' | 'none'
   /** The fields that identify each possible loss. */
@@ -34,7 +37,7 @@ export interface RenderedReview {
 }
 
 /**
- * Adds the losses that rendering found. A guess stands unless the render was exact.
+ * Adds the losses that rendering found, and hides the values that it found in Secrets. A guess stands unless the render was exact.
  * @param isLimited - The releases without a result were left out because of a limit.
  */
 export function withRendered(
@@ -74,7 +77,11 @@ export function withRendered(
     return problem?.isCertain === true ? unrenderable(guess, problem.location) : []
   })
   const problems = [...(review.problems ?? []), ...broken]
-  return { review: { ...review, losses, notes, ...(problems.length > 0 && { problems }) }, superseded }
+  const secrets = guesses.flatMap(({ id, values }) =>
+    valuesAt(values, releases.find((release) => release.id === id)?.secretValues ?? []),
+  )
+  const joined = { ...review, losses, notes, ...(problems.length > 0 && { problems }) }
+  return { review: hideValues(joined, secrets), superseded }
 }
 
 function unrenderable({ name, file, line }: ReleaseGuess, location: string | undefined): FileProblem {

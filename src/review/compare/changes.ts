@@ -4,7 +4,15 @@ import type { DataLoss, ManifestChanges, ManifestChange } from '../../core/gitop
 import { chartNotes, chartRisk } from '../resolver/charts/chart-values.ts'
 import { groupKind, isSameJson } from '../../core/gitops/documents.ts'
 import { ENGINE_RULES } from '../resolver/engines.ts'
-import { applicationSources, dataAnchors, deletesItsObjects, lossOf, storageSize } from '../resolver/kinds.ts'
+import {
+  applicationSources,
+  dataAnchors,
+  deletesItsObjects,
+  isOnRetainedVolume,
+  lossOf,
+  RETAINED,
+  storageSize,
+} from '../resolver/kinds.ts'
 import type { ChartUse, ManifestObject, ResolvedManifests, UnresolvedInput } from '../resolver/model.ts'
 import { refusedFiles } from './build-failures.ts'
 
@@ -36,21 +44,23 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     return obstacle?.mayHoldData === true && refused.has(obstacle.name)
   }
 
+  const volumes = (name: string) => [old, now].map(({ objects }) => objects.get(`PersistentVolume//${name}`)?.body)
+  const deletion = (object: ManifestObject, detail: string): DataLoss =>
+    isOnRetainedVolume(object.body, volumes) ? loss(object, false, RETAINED) : loss(object, true, detail)
+
   const losses = before.objects.flatMap((object): readonly DataLoss[] => {
     const lost = lossOf(object.body)
     if (lost === undefined) return []
     if (deleted.has(object)) {
       if (isOnlyPointer(object) || isRefused(object)) return []
       const obstacle = obstacleOf(object)
-      return [
-        obstacle === undefined ? loss(object, true, `with ${lost}`) : loss(object, false, describeInput(obstacle)),
-      ]
+      return [obstacle === undefined ? deletion(object, `with ${lost}`) : loss(object, false, describeInput(obstacle))]
     }
     const container = deletedContainer(object)
     if (isRefused(container)) return []
     const obstacle = container && isHidden(container) ? obstacleOf(container) : undefined
     if (obstacle !== undefined) return [loss(object, false, describeInput(obstacle))]
-    if (container !== undefined) return [loss(object, true, `with ${lost}, because its namespace or CRD is deleted`)]
+    if (container !== undefined) return [deletion(object, `with ${lost}, because its namespace or CRD is deleted`)]
     const successor = now.objects.get(object.id)
     const risk = successor && replacementRisk(object, successor, old, now)
     return risk === undefined ? [] : [loss(object, false, risk, successor)]

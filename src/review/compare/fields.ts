@@ -12,7 +12,7 @@ import {
 import { shorten } from '../../core/report/escape.ts'
 import { type Difference, differences, formatPath } from './differences.ts'
 import { isVersionLabel, labelOf, topicOf } from './field-topics.ts'
-import { containsSecret, isSearchable, isSecret, secretValues } from './masking.ts'
+import { containsSecret, isSearchable, isSecret, secretLines, secretValues } from './masking.ts'
 
 /** The kind of a release that no Kubernetes object declares. */
 export const RELEASE_KIND = 'Helm release'
@@ -152,7 +152,9 @@ function describe({ before, after }: Difference, masked: FieldChange['masked']):
   const isMultiline = [before, after].some((value) => typeof value === 'string' && value.trimEnd().includes('\n'))
   const lines = isMultiline ? lineDiff(textAt(before), textAt(after)) : []
   if (lines.length > 0) {
-    const shown = lines.map((line) => shorten(maskDiffLine(line), CHANGE_LIMITS.value))
+    const hidden = new Set([before, after].flatMap((text) => secretLines(textAt(text))))
+    const mask = (line: string): string => (hidden.has(line.slice(1)) ? line.charAt(0) + MASK : maskDiffLine(line))
+    const shown = lines.map((line) => shorten(mask(line), CHANGE_LIMITS.value))
     return { diff: limitDiff(shown, CHANGE_LIMITS.diff) }
   }
   return sides(...excerpts(scalar(before), scalar(after)))

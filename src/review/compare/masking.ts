@@ -1,5 +1,6 @@
-import { isCredentialName, isSecretText } from '../../core/base/mask-text.ts'
+import { isCredentialName, isSecretText, withPlainNumbers } from '../../core/base/mask-text.ts'
 import { type Fields, isRecord, textAt, valueAt } from '../../core/base/records.ts'
+import { mentions } from '../../core/gitops/hidden-values.ts'
 import type { Difference, Step } from './differences.ts'
 
 /** Shorter values of a Secret, such as a port or `admin`, also occur by chance. */
@@ -18,9 +19,47 @@ export function isSecret({ path, before, after }: Difference): boolean {
   const values = [before, after].filter((value) => value !== undefined)
   if (path.some(entersSecretData)) return true
   if (values.some((value) => typeof value === 'string' && isSecretText(value))) return true
-  return (
-    !values.every(isHarmless) && namesOf(path).some((name) => isCredentialName(name) || name.startsWith('checksum/'))
-  )
+  if (values.every(isHarmless)) return false
+  const keys = path.filter(({ isItem }) => !isItem).map(({ key }) => key)
+  const isInValues = keys.slice(0, 2).includes('values')
+  if (isInValues && isInSecretSection(keys)) return true
+  return namesOf(path).some((name) => isCredentialName(name) || name.startsWith('checksum/'))
+}
+
+const SECTION_WORD = /^(?:secret|credential)s?$/
+/** With one of these, a section refers to Secrets, or configures a program that manages them. */
+const REFERENCE_WORD =
+  /^(?:existing|external|sealed|operator|store|provider|pull|from|(?:ref|name|mount|volume|label|annotation)s?)$/
+/** These describe the Secret and not its content. */
+const ABOUT_SECRET =
+  /^(?:(?:secret)?[nN]ame|namespace|type|mountPath|defaultMode|labels|annotations|items|existing\w*|\w+Ref)$/
+
+/** True for a value below a key such as `secrets` or `extraSecretEnv`, whatever the value itself is called. */
+function isInSecretSection(keys: readonly string[]): boolean {
+  const section = keys.slice(0, -1).findLastIndex((key) => {
+    const words = key.split(/[^A-Za-z]+|(?<=[a-z])(?=[A-Z])/).map((word) => word.toLowerCase())
+    return words.some((word) => SECTION_WORD.test(word)) && !words.some((word) => REFERENCE_WORD.test(word))
+  })
+  return section >= 0 && !keys.slice(section + 1).some((key) => ABOUT_SECRET.test(key))
+}
+
+/** Deeper than the values of any chart. */
+const MAX_SECTIONS = 30
+
+/** The lines of a YAML text that have a value in such a section, going by their indentation. */
+export function secretLines(text: string): readonly string[] {
+  if (!/secret|credential/i.test(text)) return []
+  let parents: readonly { readonly indent: number; readonly key: string }[] = []
+  return text.split('\n').filter((line) => {
+    const [, lead = '', key, value = ''] = /^([ -]*)(?:["']?([\w./-]{1,100})["']?:(?:\s|$))?(.*)/s.exec(line) ?? []
+    if (key === undefined && value.trim() === '') return false
+    const above = parents.filter(({ indent }) => indent < lead.length).slice(-MAX_SECTIONS)
+    const keys = [...above.map((parent) => parent.key), key ?? '']
+    if (key !== undefined) parents = [...above, { indent: lead.length, key }]
+    if (/^(?:true|false|[|>][+-]?|\{\}|)$/.test(value.trim())) return false
+    // A value in flow style may hold the whole section.
+    return isInSecretSection(keys) || (/^\s*[[{]/.test(value) && isInSecretSection([...keys, '']))
+  })
 }
 
 function entersSecretData({ key, parents }: Step, at: number, path: readonly Step[]): boolean {
@@ -46,12 +85,15 @@ function namesOf(path: readonly Step[]): readonly string[] {
     const flags = last.parents.map((list) => textAt(valueAt(list, Number(last.key) - 1)))
     return flags.filter((flag) => /^--?[\w.-]+$/.test(flag))
   }
+  // Beside a `remoteRef`, as in an ExternalSecret, it names a key of the Secret.
+  const isKeyName = last.parents.every((parent) => parent === undefined || isRecord(valueAt(parent, 'remoteRef')))
+  if (last.key === 'secretKey' && isKeyName) return []
   if (last.key !== 'value') return [last.key]
   return [path.at(-2)?.key ?? '', ...last.parents.map((parent) => textAt(parent, 'name'))]
 }
 
-/** The values of the Secrets among some objects, as written and decoded. A chart may repeat them in other objects. */
-export function secretValues(objects: readonly Fields[]): readonly string[] {
+/** The data of the Secrets among some objects, as written and decoded. */
+function secretData(objects: readonly Fields[]): readonly string[] {
   const valuesOf = (data: unknown): readonly string[] =>
     isRecord(data) ? Object.values(data).map((one) => textAt(one)) : []
   const values = objects
@@ -60,16 +102,42 @@ export function secretValues(objects: readonly Fields[]): readonly string[] {
       ...valuesOf(stringData),
       ...valuesOf(data).flatMap((one) => [one, decoded(one)]),
     ])
-  // A user or a database is often named after the app, and names are shown anyway.
-  const names = objects.map((object) => textAt(object, 'metadata', 'name')).join(' ')
-  return [...new Set(values.map((one) => one.trim()))].filter(
+  return [...new Set(values.flatMap((one) => [one.trim(), withPlainNumbers(one.trim())]))]
+}
+
+/** A user or a database is often named after the app, and names are shown anyway. */
+const objectNames = (objects: readonly Fields[]): string =>
+  objects.map((object) => textAt(object, 'metadata', 'name')).join(' ')
+
+/** The values of those Secrets that are worth searching for. A chart may repeat them in other objects. */
+export function secretValues(objects: readonly Fields[]): readonly string[] {
+  const names = objectNames(objects)
+  return secretData(objects).filter(
     (one) => one.length >= MIN_SECRET_LENGTH && !one.startsWith('ENC[') && !isHarmless(one) && !names.includes(one),
   )
 }
 
-/** True if a text holds one of the values, also as a template's `b64enc`, `urlquery` or `toJson` writes it. */
+/** Tells whether a line of a release's values, or a part of it, is in one of the Secrets that its chart renders. */
+export function writtenToSecrets(objects: readonly Fields[]): (line: string) => boolean {
+  const [data, whole] = [secretData(objects).flatMap(spellingsOf), secretValues(objects)]
+  const names = objectNames(objects).split(/[ -]/)
+  return (line) =>
+    !isHarmless(line) &&
+    !names.includes(line) &&
+    (data.some((text) => mentions(text, line)) || containsSecret(line, whole))
+}
+
+/** True if a text holds one of the values, however a template has written it. */
 export function containsSecret(text: string, secrets: readonly string[]): boolean {
   if (secrets.length === 0) return false
+  const spellings = spellingsOf(text)
+  return secrets.some((secret) =>
+    isSearchable(secret) ? spellings.some((one) => one.includes(secret)) : secret !== '' && text === secret,
+  )
+}
+
+/** A text, and what it was before `b64enc`, `urlquery`, `toJson` or the printing of a number. */
+function spellingsOf(text: string): readonly string[] {
   const spellings = [
     text,
     (text.match(/[A-Za-z0-9+/]{8,}={0,2}/g) ?? []).map(decoded).join('\n'),
@@ -78,9 +146,7 @@ export function containsSecret(text: string, secrets: readonly string[]): boolea
       code === undefined ? character : String.fromCodePoint(hexadecimal(code)),
     ),
   ]
-  return secrets.some((secret) =>
-    isSearchable(secret) ? spellings.some((one) => one.includes(secret)) : secret !== '' && text === secret,
-  )
+  return [...new Set(spellings.flatMap((one) => [one, withPlainNumbers(one)]))]
 }
 
 const hexadecimal = (digits: string): number => Number.parseInt(digits, 16)

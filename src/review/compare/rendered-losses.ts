@@ -5,7 +5,7 @@ import type { ChartRelease } from '../../core/model/previews/chart-release.ts'
 import type { RenderedLoss } from '../../core/model/previews/preview.ts'
 import type { EngineName } from '../../core/spec/cluster-spec.ts'
 import { ENGINE_RULES } from '../resolver/engines.ts'
-import { lossOf, storageSize } from '../resolver/kinds.ts'
+import { isOnRetainedVolume, lossOf, RETAINED, storageSize } from '../resolver/kinds.ts'
 
 export interface RenderedRelease {
   readonly release: ChartRelease
@@ -43,6 +43,9 @@ export function renderedLosses(engine: EngineName, before: RenderedRelease, afte
       ? annotation(object, 'helm.sh/resource-policy').trim().toLowerCase() === 'keep'
       : ENGINE_RULES[engine].retains(object, false)
 
+  const volumes = (name: string) =>
+    [before, after].map(({ objects }) => objects.find((one) => renderedId(one) === `PersistentVolume ${name}`))
+
   const losses: RenderedLoss[] = []
   const notes: string[] = []
   for (const object of owned) {
@@ -57,7 +60,8 @@ export function renderedLosses(engine: EngineName, before: RenderedRelease, afte
     if (successor === undefined && lost !== undefined && isKept(object)) {
       if (groupKind(object) === CLAIM) notes.push(`The claim \`${subject.name}\` is kept with its data, but ${cause}`)
     } else if (successor === undefined && lost !== undefined) {
-      losses.push({ ...subject, certain: true, detail: `with ${lost}: ${cause}` })
+      const certain = !isOnRetainedVolume(object, volumes)
+      losses.push({ ...subject, certain, detail: certain ? `with ${lost}: ${cause}` : `${cause}; ${RETAINED}` })
     } else if (groupKind(object) === 'StatefulSet.apps') {
       const remaining = claimTemplates(successor)
       const gone = claimTemplates(object).filter((name) => !remaining.includes(name))

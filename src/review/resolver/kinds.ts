@@ -81,6 +81,25 @@ export function lossOf(object: Fields): string | undefined {
   return !isBuiltIn(object) && storageSize(object) !== undefined ? 'the volumes that its operator created' : undefined
 }
 
+/** Only the live volume decides, so this changes what is said of a deletion and not whether it needs approval. */
+export const RETAINED =
+  'the object is removed, but the reclaim policy `Retain` leaves the files on the storage, if the cluster has that policy too'
+
+/**
+ * True for a PersistentVolume whose reclaim policy is `Retain` before and after a change, and for the claim that names it.
+ * @param volumes - Returns each version of the PersistentVolume of a name, the one before the change first.
+ */
+export function isOnRetainedVolume(
+  object: Fields,
+  volumes: (name: string) => readonly (Fields | undefined)[],
+): boolean {
+  const kind = groupKind(object)
+  if (kind !== 'PersistentVolume' && kind !== 'PersistentVolumeClaim') return false
+  const name = kind === 'PersistentVolume' ? textAt(object, 'metadata', 'name') : textAt(object, 'spec', 'volumeName')
+  const [before, after = before] = volumes(name)
+  return [before, after].every((volume) => textAt(volume, 'spec', 'persistentVolumeReclaimPolicy') === 'Retain')
+}
+
 /** True if text that cannot be parsed names a kind whose deletion loses data, or computes its kind. */
 export function mentionsData(text: string): boolean {
   const kinds = new Set([...LOSSES.keys(), 'StatefulSet'].map((key) => key.split('.')[0]))

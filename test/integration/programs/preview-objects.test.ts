@@ -254,5 +254,39 @@ test("only a local preview shows helm's message, and an unchecked schema is name
   expect(logged.join()).toContain('no host in photos')
   expect(JSON.stringify(result)).not.toContain('no host')
   const withSchema = await preview(before, { [`${chart}/values.schema.json`]: '{}' })
-  expect(withSchema.result.releases).toMatchObject([{ isExact: true, notes: [expect.stringContaining('schema')] }])
+  expect(withSchema.result.releases).toMatchObject([{ isExact: true }])
+  expect(terminalPreview(withSchema.result)).toContain("not checked against its chart's schema")
+})
+
+test('what a chart writes to a Secret is hidden in its values too, and so is a number from a Secret', async () => {
+  const values = (n: number): string =>
+    `hook: hunter2${n}\npin: 4815162${n}\ncode: ab1${n}\nlong: ${'k'.repeat(400)}-hunter${n}\nconf: |\n  a = b\n  c = hunter3${n}\nzone: Oslo-${n}\n`
+  const files = (n: number): Files => ({
+    [`${APPS}/values.yaml`]: values(n),
+    [`${APPS}/secret.yaml`]: `${object('Secret', 's', '{}', 'namespace: default')}stringData: { values.yaml: 'id: 7355608${n}' }`,
+  })
+  const before = {
+    [FILE]: homeSpec(),
+    ...files(1),
+    [`${APPS}/kustomization.yaml`]:
+      'resources: [photos.yaml, secret.yaml]\nconfigMapGenerator: [{ name: v, namespace: default, files: [values.yaml] }]',
+    [`${APPS}/photos.yaml`]: localHelmRelease(
+      'c',
+      'valuesFrom: [{ kind: ConfigMap, name: v }, { kind: Secret, name: s }]',
+    ),
+    'c/Chart.yaml': 'apiVersion: v2\nname: photos\nversion: 1.0.0\n',
+    'c/templates/a.yaml': `${object('Secret', 'a')}data:
+  url: {{ printf "https://a.example/%v/%v?code=%v" .Values.hook .Values.pin .Values.code | b64enc }}
+  more: {{ print .Values.long .Values.conf | b64enc }}
+---
+${object('ConfigMap', 'a')}data: { id: "id-{{ .Values.id }}", zone: {{ .Values.zone }} }`,
+  }
+  const { result, guesses, change } = await preview(before, files(2))
+  const [guessed] = await reviewManifests(change)
+  expect(JSON.stringify(guessed)).toContain('hunter22')
+  const { review } = withRendered(guessed!, guesses, result.releases)
+  expect(JSON.stringify([review, result])).not.toMatch(/hunter|815162|355608|ab1[12]\b|kkk/)
+  expect(review.objects.flatMap(({ fields = [] }) => fields)).toContainEqual(
+    expect.objectContaining({ path: 'values.zone', after: 'Oslo-2' }),
+  )
 })

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { abandonPlan } from '../../../src/app/pull-requests/abandon-plan.ts'
 import { planMergeQueueCommit } from '../../../src/app/pull-requests/plan-merge-queue.ts'
 import { digest } from '../../../src/core/base/canonical.ts'
+import { secretPlaces } from '../../../src/core/gitops/hidden-values.ts'
 import {
   type ObjectsPreview,
   PREVIEW_LIMITS,
@@ -307,4 +308,23 @@ test('a result is untrusted: its text stays text, is redacted, and has a size li
   expect(pull.comment()).toContain('&lt;/details&gt;')
   expect(pull.comment()).not.toMatch(/@ada|\[x\]\(|https:\/\/example/)
   expect(JSON.stringify(await pullRequestOf(h, pull.number))).not.toContain(token)
+})
+
+test('values wait for the render, those in a Secret stay hidden, and an unchecked schema is named', async () => {
+  const { propose, answer } = await running()
+  const values = { persistence: { enabled: true }, hook: 'hunter22', zone: 'Europe/Oslo' }
+  const pull = await propose(release('2.0.1', JSON.stringify(values)))
+  expect(pull.comment()).toContain('`1.9.0` → `2.0.1`')
+  expect(pull.comment()).not.toMatch(/hunter|Oslo/)
+  const notes = Array.from({ length: PREVIEW_LIMITS.notes }, (_, at) => `Note ${at}`)
+  const { releases } = result({
+    notes,
+    hasSchema: true,
+    secretValues: secretPlaces([values], (one) => one === 'hunter22'),
+  })
+  const others = ['a', 'b'].map((id) => ({ ...releases[0]!, id, hasSchema: false }))
+  await answer(result({}, { releases: [...others, ...releases] }))
+  expect(pull.comment()).toContain('Europe/Oslo')
+  expect(pull.comment()).not.toContain('hunter')
+  expect(pull.comment()).toMatch(/The values of `photos\/immich` are not checked against its chart.+s schema/)
 })

@@ -84,7 +84,24 @@ it('cuts a large change at a stated limit, and keeps the image', () => {
   expect(details.length).toBeLessThan(5_300)
   expect(details).toContain('+ spec.containers[app].image: y')
   expect(details).toMatch(/Cut to fit 5000 characters, without \d+ more objects/)
-  expect(changesTable(changes)).toMatch(/---\|\n\| Deployment `photos\/app-89`.*\| … \| 75 more objects \|$/s)
+  expect(changesTable(changes)).toMatch(/---\|\n\| Deployment `photos\/app-89`/)
+})
+
+it('gives equal changes one row, and counts the objects that get none', () => {
+  const at = (env: (n: number) => object[]) =>
+    Array.from({ length: 20 }, (_, n) => workload(`app-${n}`, { env: env(n) }))
+  const before = at(() => [{ name: 'TZ', value: 'UTC' }])
+  const policy = { apiVersion: 'networking.k8s.io/v1', kind: 'NetworkPolicy', metadata: { name: 'deny' } }
+  expect(
+    changesTable(changesOf(before, [...at(() => []), policy]))
+      .split('\n')
+      .slice(2),
+  ).toEqual([
+    expect.stringMatching(/^\| Deployment `photos\/app-0`, `photos\/app-1`, `photos\/app-2` and 17 more \| .*removed/),
+    '| NetworkPolicy `deny` | added |',
+  ])
+  const different = at((n) => [{ name: 'TZ', value: `zone-${Math.max(n, 2)}` }])
+  expect(changesTable(changesOf(before, different))).toMatch(/\| … \| 3 more objects \|$/)
 })
 
 it('closes a collapsed section that the comment size limit cuts', () => {

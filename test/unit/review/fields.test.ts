@@ -103,6 +103,13 @@ describe('masking', () => {
     ['HelmRelease', 'spec: { values: { extraObjects: [{ kind: Secret, data: { a: VALUE } }] } }'],
     ['HelmRelease', 'spec: { values: { extra: "kind: Secret\\ndata:\\n  a: VALUE" } }'],
     ['HelmRelease', 'spec: { values: { adminPassword: VALUE } }'],
+    ['HelmRelease', 'spec: { values: { envRenderSecret: { SMTP_LOGIN: VALUE } } }'],
+    ['HelmRelease', 'spec: { values: { configs: { secret: { extra: { dex.github: VALUE } } } } }'],
+    ['HelmRelease', 'spec: { values: { credentials: [{ name: a, value: VALUE }] } }'],
+    ['HelmRelease', 'spec: { values: { s3: { secretKey: VALUE } } }'],
+    ['ConfigMap', 'data: { a: "a: b\\nsecretEnv:\\n  first: 1\\n\\n  HOOK: VALUE\\n" }'],
+    ['ConfigMap', 'data: { a: "secrets:\\n- file: |\\n    VALUE\\n" }'],
+    ['ConfigMap', 'data: { a: "a: b\\nsecretEnv: { HOOK: VALUE }\\n" }'],
     ['Pod', 'spec: { env: [{ name: API_TOKEN, value: VALUE }] }'],
     ['ConfigMap', 'data: { dbPass: VALUE, ROOT_PW: VALUE, APP_KEY: VALUE, SECRET_KEY_BASE: VALUE }'],
     ['ConfigMap', 'data: { a: "<Config>\\n  <ApiKey>VALUE</ApiKey>\\n</Config>" }'],
@@ -128,6 +135,18 @@ describe('masking', () => {
         `spec: { valuesFrom: [{ kind: Secret, name: a, valuesKey: ${name} }], existingSecret: ${name} }`,
       )
     expect(fieldsOf(release('a'), release('b')).map(({ after }) => after)).toEqual(['b', 'b'])
+  })
+
+  it.each([
+    ['ExternalSecret', 'spec: { data: [{ secretKey: VALUE, remoteRef: { key: a } }] }'],
+    ['HelmRelease', 'spec: { values: { external-secrets: { logLevel: VALUE } } }'],
+    ['HelmRelease', 'spec: { values: { secret: { name: VALUE } } }'],
+    ['HelmRelease', 'spec: { values: { env: { A: { secretKeyRef: { key: VALUE } } } } }'],
+    ['Pod', 'spec: { secret: { path: VALUE } }'],
+    ['ConfigMap', 'data: { a: "secretEnv:\\n  A: b\\nenv:\\n  A: VALUE\\n" }'],
+  ])('shows the value in %s %s', (kind, text) => {
+    const [old, now] = ['hunter1', 'hunter2'].map((value) => [object(kind, text.replaceAll('VALUE', value))])
+    for (const before of [old!, []]) expect(JSON.stringify(compareObjects(before, now!))).toContain('hunter2')
   })
 
   it("hides a Secret's value that another object repeats, and values that the caller names", () => {

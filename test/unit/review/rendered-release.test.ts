@@ -19,6 +19,7 @@ import {
   repositoryOf,
 } from '../../support/manifests.ts'
 import { homeSpec } from '../app/harness.ts'
+import { compare as compareFiles } from './compare.ts'
 
 const APPS = 'clusters/home/apps'
 const SPEC = 'clusters/home/cluster.yaml'
@@ -245,4 +246,22 @@ test('a chart in the cluster file is in the scope', async () => {
     releases: [{ before: { source: { version: '1.0.0' } }, after: { source: { version: '2.0.0' } } }],
     chartHosts: expect.arrayContaining(['charts.example.org']),
   })
+})
+
+test('a volume with the reclaim policy Retain needs approval, and is not said to lose its data', async () => {
+  const volume = (policy: string) => object('PersistentVolume', 'nas', `{ persistentVolumeReclaimPolicy: ${policy} }`)
+  const bound = object('PersistentVolumeClaim', 'media', '{ volumeName: nas }')
+  const certainty = async (before: string[], after: string[]) => {
+    const { losses } = await compareFiles({ 'apps/a.yaml': before.join('---\n') }, { 'apps/a.yaml': after.join('') })
+    for (const { certain, detail } of losses) expect(detail.includes('with its data')).toBe(certain)
+    expect(compare(before, after).release.losses.map(({ certain }) => certain)).toEqual(
+      losses.map((one) => one.certain),
+    )
+    return losses.map(({ certain }) => certain)
+  }
+  expect(await certainty([volume('Retain'), bound], [])).toEqual([false, false])
+  expect(await certainty([volume('Delete'), bound], [])).toEqual([true, true])
+  expect(await certainty([volume('Retain'), bound], [volume('Delete')])).toEqual([true])
+  expect(await certainty([volume('Delete'), bound], [volume('Retain')])).toEqual([true])
+  expect(await certainty([volume('Retain'), claim()], [volume('Retain')])).toEqual([true])
 })

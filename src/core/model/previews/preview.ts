@@ -16,6 +16,8 @@ export const PREVIEW_LIMITS = {
   releases: 20,
   losses: 10,
   notes: 5,
+  /** The values of one release that are hidden one by one. With more, all are hidden. */
+  secretValues: 100,
   /** The minutes after which no further release is rendered. */
   renderMinutes: 5,
   /** The characters of one text, and of a whole result as JSON. */
@@ -102,6 +104,10 @@ const PreviewedRelease = z.object({
   notes: z.array(Text).max(PREVIEW_LIMITS.notes),
   /** It was rendered with everything that the engine would use, and the engine upgrades it in place. */
   isExact: z.boolean(),
+  /** Its chart has a schema for the values, which is not checked. */
+  hasSchema: z.boolean().optional(),
+  /** The places of the values that the chart writes to a Secret. See `secretPlaces`. */
+  secretValues: z.array(z.string().max(8)).max(PREVIEW_LIMITS.secretValues).optional(),
 })
 export type PreviewedRelease = Infer<typeof PreviewedRelease>
 

@@ -1,6 +1,7 @@
 import { count } from '../../base/count.ts'
 import { splitImage } from '../../base/image-reference.ts'
 import { limitDiff } from '../../base/line-diff.ts'
+import { listNames } from '../../base/name-list.ts'
 import { byImportance, type FieldChange, type ObjectChange } from '../../model/previews/object-change.ts'
 import { fenced, inlineCode, plainText, visible } from '../escape.ts'
 import { folded } from '../fit.ts'
@@ -22,6 +23,8 @@ export interface ShownChanges {
 const MAX_PHRASES = 2
 const MAX_ROWS = 15
 const MAX_FIELDS_IN_ROW = 4
+/** This many objects of a kind with the same change share a row, which names that many. */
+const GROUP_SIZE = 3
 /** In characters: a value or name in the table or the headline, and the collapsed differences. */
 const MAX_SHORT_TEXT = 60
 const MAX_DETAILS = 12_000
@@ -116,7 +119,7 @@ function fieldPhrase(field: FieldChange, { change }: ShownChange): string {
 const identifiesObject = ({ topic, path }: FieldChange): boolean =>
   topic !== undefined && topic !== 'scale' && !path.includes('.accessModes[')
 
-function row(object: ShownChange): string {
+function changeCell(object: ShownChange): string {
   const { change, fields, omitted, remark } = object
   const notable = change === 'changed' ? fields : fields.filter(identifiesObject)
   const phrases = [...new Set(notable.map((field) => fieldPhrase(field, object)))]
@@ -132,17 +135,26 @@ function row(object: ShownChange): string {
     ...phrases.slice(0, MAX_FIELDS_IN_ROW),
     more > 0 ? count(more, 'more field') : '',
   ]
-  const cell = parts.filter((part) => part !== '').join('; ')
-  return `| ${plainText(object.kind, MAX_SHORT_TEXT)} ${inlineCode(nameOf(object), 2 * MAX_SHORT_TEXT)} | ${cell} |`
+  return parts.filter((part) => part !== '').join('; ')
 }
 
-/** One row for each of the most important objects. Empty if nothing changes. */
+function row(group: readonly ShownChange[]): string {
+  const [first] = group
+  if (first === undefined) return ''
+  const names = group.map((object) => inlineCode(nameOf(object), 2 * MAX_SHORT_TEXT))
+  return `| ${plainText(first.kind, MAX_SHORT_TEXT)} ${listNames(names, GROUP_SIZE)} | ${changeCell(first)} |`
+}
+
+/** The most important changes. Equal ones share a row, so that they leave room for the others. Empty if nothing changes. */
 export function changesTable({ objects, omitted }: ShownChanges): string {
   if (objects.length === 0) return ''
-  const rows = objects.toSorted(byImportance).slice(0, MAX_ROWS).map(row)
-  const more = objects.length + omitted - rows.length
+  const equal = Map.groupBy(objects.toSorted(byImportance), (object) => `${object.kind} ${changeCell(object)}`)
+  const groups = [...equal.values()]
+    .flatMap((group) => (group.length >= GROUP_SIZE ? [group] : group.map((object) => [object])))
+    .slice(0, MAX_ROWS)
+  const more = objects.length + omitted - groups.flat().length
   const rest = more > 0 ? [`| … | ${count(more, 'more object')} |`] : []
-  return ['| Workload | Change |', '|---|---|', ...rows, ...rest].join('\n')
+  return ['| Workload | Change |', '|---|---|', ...groups.map(row), ...rest].join('\n')
 }
 
 function fieldLines({ path, before, after, diff, masked }: FieldChange): readonly string[] {

@@ -99,13 +99,19 @@ function resultWarnings({ releases, omittedReleases, noDryRun }: ObjectsPreview)
     const at = location === undefined ? '' : ` (\`${location.replaceAll('`', '')}\`)`
     return `The Helm release \`${name}\` is not rendered${where}${at}: ${PROBLEMS[reason]}`
   })
+  const withSchema = releases.flatMap(({ name, hasSchema }) => (hasSchema === true ? `\`${name}\`` : []))
+  const schemas = withSchema.length === 1 ? "its chart's schema" : "their charts' schemas"
+  // A comment lists only the first ones, so those about several releases come before those about one.
   return [
-    ...problems,
-    ...releases.flatMap(({ notes }) => notes),
+    ...(withSchema.length === 0
+      ? []
+      : [`The values of ${listNames(withSchema, MAX_NAMED)} are not checked against ${schemas}`]),
     ...(omittedReleases === 0
       ? []
       : [`At most ${PREVIEW_LIMITS.releases} releases are rendered, which leaves out ${omittedReleases}`]),
     ...(noDryRun === undefined ? [] : [`There was no dry run: ${NO_DRY_RUN[noDryRun]}`]),
+    ...problems,
+    ...releases.flatMap(({ notes }) => notes),
   ]
 }
 
