@@ -2,15 +2,23 @@
 // its mirrors and the allowed hosts come from the default branch and from `runner.yaml`.
 import { parseClusterSpec } from '../../src/blueprint/spec.ts'
 import { MASK, withPlainNumbers } from '../../src/core/base/mask-text.ts'
+import { childPath } from '../../src/core/base/paths.ts'
 import { Problem } from '../../src/core/base/problem.ts'
 import type { ReleaseGuess } from '../../src/core/gitops/rendered-review.ts'
+import type { ChartRelease } from '../../src/core/model/previews/chart-release.ts'
 import type { ChangedObject } from '../../src/core/model/previews/dry-run.ts'
 import { limitChanges, type ObjectChange } from '../../src/core/model/previews/object-change.ts'
 import { type ObjectsPreview, PREVIEW_LIMITS } from '../../src/core/model/previews/preview.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { clusterFile, pickFile, yamlNames } from '../../src/core/spec/layout.ts'
 import { type PreviewScope, previewScope, type ScopedRelease } from '../../src/review/preview-scope.ts'
-import { compareRendered, type ComparedRelease, isComplete, notRendered } from '../../src/review/rendered-release.ts'
+import {
+  compareRendered,
+  type ComparedRelease,
+  hasExactChart,
+  hasExactInput,
+  notRendered,
+} from '../../src/review/rendered-release.ts'
 import { ManifestCache, ReviewParser } from '../../src/review/resolver/cache.ts'
 import type { RepositoryChange } from '../../src/review/review-manifests.ts'
 import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
@@ -171,23 +179,45 @@ async function renderRelease(
   const rejections: Rejection[] = []
   const rendered = await renderChange({ ...context, onRejected: (one) => rejections.push(one) }, release, files)
   if (!('failure' in rendered)) return compareRendered(engine, release, rendered)
-  const { failure: reason, side, location } = rendered
+  const { failure: reason, side, location, missing } = rendered
   const { before, after, name } = release
   const [rejection] = rejections
   const secrets = [before, after].flatMap((one) => one?.secrets ?? []).toSorted((a, b) => b.length - a.length)
   const message = secrets.reduce((text, one) => text.replaceAll(one, MASK), withPlainNumbers(rejection?.message ?? ''))
   for (const line of redact(message).split('\n')) if (line.trim() !== '') terminal?.warn(`helm, for ${name}: ${line}`)
+  // A name or a version with these characters may be a template that the engine fills in.
+  const isMissing = missing !== undefined && hasExactChart(after) && !/[{$]/.test(after.chart + missing)
   const isCertain =
     side === 'after' &&
-    rejection?.isCertain === true &&
-    isComplete(after) &&
+    (isMissing || (rejection?.isCertain === true && hasExactInput(after))) &&
     (before === undefined || !('failure' in (await renderChange(context, { before, after: undefined }, files))))
   return notRendered(release, {
     reason,
     side: side === 'before' ? 'base' : 'head',
     location,
     ...(isCertain && { isCertain }),
+    ...(isCertain && isMissing && { place: await placeOfVersion(after, missing, files.after) }),
   })
+}
+
+const VERSION_KEY = /^[^#]{0,1000}\b(?:version|targetRevision|tag|semver|digest)["']?:/
+
+/** The line that names a version, or the start of the object if a patch or a variable sets it. */
+async function placeOfVersion(
+  release: ChartRelease,
+  version: string,
+  files: ChartFiles,
+): Promise<Pick<ChartRelease, 'file' | 'line'>> {
+  const { source, versionAt = release } = release
+  const { file, line } = source.from === 'path' ? { file: childPath(source.path, 'Chart.yaml'), line: 1 } : versionAt
+  const bytes = files.files.has(file) ? (await files.readBytes([file])).get(file) : undefined
+  const rest = new TextDecoder()
+    .decode(bytes)
+    .split('\n')
+    .slice(line - 1)
+  const [document = ''] = rest.join('\n').split('\n---', 1)
+  const offset = document.split('\n').findIndex((text) => VERSION_KEY.test(text) && text.includes(version))
+  return { file, line: line + Math.max(0, offset) }
 }
 
 async function dryRun(

@@ -201,7 +201,7 @@ function rewritesReferences(kustomization: string): boolean {
 }
 
 const inputsOf = (...sides: readonly (ChartRelease | undefined)[]): readonly unknown[] =>
-  sides.map((one) => (one ? { ...one, line: 0 } : null))
+  sides.map((one) => (one ? { ...one, line: 0, versionAt: undefined } : null))
 
 const displayName = ({ namespace, name }: ChartRelease): string => `${namespace}/${name}`
 

@@ -108,7 +108,14 @@ export function changedReleases(
 }
 
 const identityOf = ({ name, namespace, chart }: ChartRelease): readonly string[] => [name, namespace, chart]
-const inputOf = (release: ChartRelease): ChartRelease => ({ ...release, id: '', ownerId: '', file: '', line: 0 })
+const inputOf = (release: ChartRelease): ChartRelease => ({
+  ...release,
+  id: '',
+  ownerId: '',
+  file: '',
+  line: 0,
+  versionAt: undefined,
+})
 
 /** The hosts that releases get their charts from, as `host` or `host:port`. */
 export function chartHosts(releases: readonly ChartRelease[]): readonly string[] {
@@ -224,14 +231,18 @@ function engineSettings(declared: Declared, { owner, objects }: Owned): Partial<
   const { use, source, unnamedBundle } = declared
   const spec = owner.body['spec']
   switch (groupKind(owner.body)) {
-    case 'HelmRelease.helm.toolkit.fluxcd.io':
+    case 'HelmRelease.helm.toolkit.fluxcd.io': {
+      const { template, source: origin } = fluxChartOf(spec, owner.namespace, objects)
+      const isInSource = origin !== undefined && template === undefined
       return {
         name: fluxReleaseName(use.releaseName),
-        replacesDefaults: textsAt(fluxChartOf(spec, owner.namespace, objects).template, 'valuesFiles').length > 0,
+        versionAt: isInSource ? { file: origin.file, line: origin.line } : undefined,
+        replacesDefaults: textsAt(template, 'valuesFiles').length > 0,
         skipped: isSet(valueAt(spec, 'postRenderers')) ? ['postRenderers'] : [],
         includesCrds: textAt(spec, 'install', 'crds') !== 'Skip' && valueAt(spec, 'install', 'skipCRDs') !== true,
         skipsCrdUpgrades: !textAt(spec, 'upgrade', 'crds').startsWith('Create'),
       }
+    }
     case 'Application.argoproj.io': {
       const isOwn = (one: unknown): boolean =>
         source.from === 'path' && joinPath('', textAt(one, 'path')) === source.path

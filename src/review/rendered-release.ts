@@ -79,8 +79,19 @@ export function compareRendered(engine: EngineName, scoped: ScopedRelease, rende
 }
 
 /** The release is rendered from everything that the engine would use. */
-export const isComplete = ({ skipped, unknownValues }: ChartRelease): boolean =>
-  skipped.length + unknownValues.length === 0
+const isComplete = ({ skipped, unknownValues }: ChartRelease): boolean => skipped.length + unknownValues.length === 0
+
+/** These change only what helm has rendered. */
+const AFTER_HELM: readonly SkippedFeature[] = ['postRenderers', 'kustomize']
+const ONLY_VALUES: readonly SkippedFeature[] = ['fileParameters']
+
+/** The engine gives helm the same chart. */
+export const hasExactChart = ({ skipped }: ChartRelease): boolean =>
+  skipped.every((feature) => AFTER_HELM.includes(feature) || ONLY_VALUES.includes(feature))
+
+/** It gives helm the same values too. */
+export const hasExactInput = ({ skipped, unknownValues }: ChartRelease): boolean =>
+  unknownValues.length === 0 && skipped.every((feature) => AFTER_HELM.includes(feature))
 
 const identityOf = ({ name, namespace, chart }: ChartRelease): readonly string[] => [name, namespace, chart]
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { LimitedMap } from '../../../src/core/base/limited-map.ts'
 import { type Chart, sizeOf, unpackChart } from './archive.ts'
+import type { ChartArchive } from './download.ts'
 
 /** Both versions of the largest charts, and dozens of ordinary ones. */
 const CACHE_BYTES = 32 * 1024 * 1024
@@ -15,8 +16,7 @@ export const chartCache = (): ChartCache => new LimitedMap(CACHE_BYTES)
 
 export const sha256 = (bytes: Buffer): string => createHash('sha256').update(bytes).digest('hex')
 
-/** @param digest - What the repository says of the archive. Empty if it says nothing. */
-export async function cachedChart(cache: ChartCache, digest: string, download: () => Promise<Buffer>): Promise<Chart> {
+export async function cachedChart(cache: ChartCache, { digest, download }: ChartArchive): Promise<Chart> {
   const cached = cache.get(digest)
   if (cached !== undefined) return cached
   const archive = await download()

@@ -1,20 +1,21 @@
-// HTTP for addresses that come from unmerged text.
+// HTTP for charts and manifests.
 //
-// A download starts at an allowed host, which may be in the LAN. That host may send the client on: GitHub Pages names
+// For unmerged text, a download starts at an allowed host, which may be in the LAN. That host may send the client on: GitHub Pages names
 // archives on github.com, which redirects to a CDN, and a registry names a token service and redirects blobs. Those
 // hosts cannot be listed in advance, so any other host is reached if it has only public addresses and speaks HTTPS.
 import { lookup } from 'node:dns/promises'
 import { type Agent, request } from 'undici'
 import { isCidrMember } from '../../../src/core/base/ipv4.ts'
-import { Problem } from '../../../src/core/base/problem.ts'
+import { messageOf } from '../../../src/core/base/problem.ts'
 import { chartHost, type RenderFailureCode } from '../../../src/core/model/previews/chart-release.ts'
 import { type Dial, httpsAgent } from '../https-agent.ts'
-import { readLimited } from '../source-fetch.ts'
 import { RenderError } from './render-error.ts'
 
-/** For one download with its redirects. */
+/** For a preview's download with its redirects. An install waits that long for each part of a response. */
 const DOWNLOAD_TIMEOUT_MS = 120_000
 const MAX_REDIRECTS = 5
+/** The largest known download, Argo CD's manifests, has 2 MB. */
+export const MAX_DOWNLOAD_MIB = 32
 
 /** @see https://www.iana.org/assignments/iana-ipv4-special-registry */
 const NOT_PUBLIC = [
@@ -38,6 +39,23 @@ export interface Download {
   readonly body: Buffer
 }
 
+export interface ChartArchive {
+  /** Its SHA-256, according to the repository. Empty if that names none. */
+  readonly digest: string
+  /** Where it is downloaded from. */
+  readonly from: string
+  /** Its URL in the repository's index, which may be relative. */
+  readonly listedAs?: string
+  readonly download: () => Promise<Buffer>
+}
+
+interface Access {
+  /** As `host` for ports 80 and 443, or `host:port`. Only these may speak plain HTTP. */
+  readonly hosts: readonly string[]
+  /** The addresses come from the default branch, so any host may be reached. Otherwise only `hosts` are allowed. */
+  readonly isForMerged?: true
+}
+
 interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>
   /** Makes it a POST. */
@@ -45,27 +63,33 @@ interface RequestOptions {
 }
 
 export class ChartClient {
+  readonly isForMerged: boolean
   readonly #hosts: ReadonlySet<string>
   readonly #agent: Agent
   readonly #signal: AbortSignal | undefined
 
-  /** @param hosts - The allowed hosts, as `host` for ports 80 and 443, or `host:port`. */
-  constructor(dial: Dial, hosts: readonly string[], signal: AbortSignal | undefined) {
+  constructor(dial: Dial, { hosts, isForMerged }: Access, signal: AbortSignal | undefined) {
+    this.isForMerged = isForMerged === true
     this.#hosts = new Set(hosts.map((host) => chartHost(`https://${host}`)).filter((host) => host !== ''))
     this.#signal = signal
     const checked: Dial = async (host, port, options) => {
       const isAllowed = this.#hosts.has(chartHost(`https://${host.includes(':') ? `[${host}]` : host}:${port}`))
       return dial(isAllowed ? host : await publicAddress(host), port, options)
     }
-    this.#agent = httpsAgent(checked, {}, DOWNLOAD_TIMEOUT_MS)
+    this.#agent = httpsAgent(this.isForMerged ? dial : checked, {}, DOWNLOAD_TIMEOUT_MS)
   }
 
   /** Parses the URL with which a download starts. Credentials in it are dropped. */
   start(address: string): URL {
     if (!/^https?:\/\//.test(address) || !URL.canParse(address)) throw new RenderError('source-unknown')
     const url = Object.assign(new URL(address), { username: '', password: '' })
-    if (!this.#hosts.has(chartHost(url.href))) throw new RenderError('host-denied', url.host)
+    if (!this.isForMerged && !this.#hosts.has(chartHost(url.href))) throw new RenderError('host-denied', url.host)
     return url
+  }
+
+  async get(address: string): Promise<Buffer> {
+    const url = this.start(address)
+    return successful(url, await this.request(url, url)).body
   }
 
   /**
@@ -73,11 +97,12 @@ export class ChartClient {
    * @param origin - From {@link start}. Failures name its host, never one that a server has chosen.
    */
   async request(origin: URL, first: URL, { headers = {}, body }: RequestOptions = {}): Promise<Download> {
-    const timeout = AbortSignal.timeout(DOWNLOAD_TIMEOUT_MS)
-    const signal = this.#signal === undefined ? timeout : AbortSignal.any([this.#signal, timeout])
+    const timeout = this.isForMerged ? undefined : AbortSignal.timeout(DOWNLOAD_TIMEOUT_MS)
+    const signal = AbortSignal.any([this.#signal, timeout].filter((one) => one !== undefined))
     const { authorization: _token, ...anonymous } = headers
+    let url = first
     try {
-      for (let [url, hop] = [first, 0]; hop <= MAX_REDIRECTS; hop++) {
+      for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
         const mayBePlain = origin.protocol === 'http:' && this.#hosts.has(chartHost(url.href))
         if (url.protocol !== 'https:' && !(url.protocol === 'http:' && mayBePlain)) throw new RenderError('host-denied')
         const response = await request(url, {
@@ -90,15 +115,21 @@ export class ChartClient {
         const header = (name: string): string => [response.headers[name] ?? []].flat().join(', ')
         const status = response.statusCode
         if (status < 300 || status >= 400 || header('location') === '')
-          return { url, status, header, body: await readLimited(response.body, url) }
+          return { url, status, header, body: await readLimited(response.body) }
         await response.body.dump()
         url = new URL(header('location'), url)
       }
     } catch (error) {
       this.#signal?.throwIfAborted()
-      throw new RenderError(timeout.aborted ? 'timeout' : failureOf(error), origin.host)
+      const failure = error instanceof RenderError ? error.failure : 'unreachable'
+      const failed = { url: url.href, reason: messageOf(error), isTransient: true }
+      throw new RenderError(timeout?.aborted === true ? 'timeout' : failure, origin.host, {
+        request: failed,
+        cause: error,
+      })
     }
-    throw new RenderError('unreachable', origin.host)
+    const reason = `more than ${MAX_REDIRECTS} redirects`
+    throw new RenderError('unreachable', origin.host, { request: { url: url.href, reason, isTransient: false } })
   }
 
   close(): Promise<void> {
@@ -106,9 +137,15 @@ export class ChartClient {
   }
 }
 
-function failureOf(error: unknown): RenderFailureCode {
-  if (error instanceof RenderError) return error.failure
-  return error instanceof Problem && error.code === 'source.too-long' ? 'too-large' : 'unreachable'
+async function readLimited(body: AsyncIterable<Buffer>): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let size = 0
+  for await (const chunk of body) {
+    size += chunk.length
+    if (size > MAX_DOWNLOAD_MIB * 1024 * 1024) throw new RenderError('too-large')
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
 }
 
 const STATUS_FAILURES: Readonly<Record<number, RenderFailureCode>> = {
@@ -118,8 +155,10 @@ const STATUS_FAILURES: Readonly<Record<number, RenderFailureCode>> = {
 }
 
 export function successful(origin: URL, download: Download): Download {
-  if (download.status === 200) return download
-  throw new RenderError(STATUS_FAILURES[download.status] ?? 'unreachable', origin.host)
+  const { status, url } = download
+  if (status === 200) return download
+  const failed = { url: url.href, reason: `HTTP ${status}`, isTransient: status >= 500 }
+  throw new RenderError(STATUS_FAILURES[status] ?? 'unreachable', origin.host, { request: failed })
 }
 
 /**

@@ -19,7 +19,7 @@ export interface Limits {
   readonly isTrusted?: boolean | undefined
 }
 
-interface Command {
+export interface Command {
   readonly binary: string
   readonly args: readonly string[]
   readonly env: Readonly<Record<string, string>>

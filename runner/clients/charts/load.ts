@@ -9,14 +9,13 @@ import {
   remoteDependency,
 } from '../../../src/core/model/previews/chart-release.ts'
 import { mirrored } from '../../../src/core/settings/mirror.ts'
-import { assertSmall, type Chart, decompress, MAX_CHART_FILES, withSubchartsUnpacked } from './archive.ts'
+import { assertSmall, type Chart, MAX_CHART_FILES, withSubchartsUnpacked } from './archive.ts'
 import { cachedChart, type ChartCache } from './cache.ts'
-import { type ChartClient, successful } from './download.ts'
+import type { ChartClient } from './download.ts'
 import { type ReadDirectory, withGitCommit } from './git-source.ts'
 import type { Limits } from './limited-command.ts'
-import { pullChart } from './registry.ts'
 import { RenderError } from './render-error.ts'
-import { indexEntry } from './repository-index.ts'
+import { ChartRepositories } from './repositories.ts'
 import { highestVersion } from './version-range.ts'
 
 /** The files of a commit or a working copy. */
@@ -41,12 +40,13 @@ export class ChartLoader {
   readonly #client: ChartClient
   readonly #options: LoadOptions
   readonly #charts = new Map<string, Chart>()
-  #lastIndex: { readonly url: string; readonly text: string } | undefined
+  readonly #repositories: ChartRepositories
   #dependencies = 0
 
   constructor(client: ChartClient, options: LoadOptions) {
     this.#client = client
     this.#options = options
+    this.#repositories = new ChartRepositories(client, options.mirrors)
   }
 
   async load(source: ChartLocation, files: ChartFiles): Promise<Chart> {
@@ -62,46 +62,15 @@ export class ChartLoader {
     return chart
   }
 
-  async #download(upstream: RemoteChart): Promise<Chart> {
-    const { mirrors, cache } = this.#options
-    const source = { ...upstream, url: mirrored(upstream.url, mirrors) }
+  async #download(source: RemoteChart): Promise<Chart> {
+    const url = mirrored(source.url, this.#options.mirrors)
     if (source.from === 'git')
-      return withGitCommit(this.#client, source, this.#options, (read) => this.#build(read, source.path))
-    if (source.from === 'oci' && source.url.startsWith('oci://')) return pullChart(this.#client, cache, source)
-    if (source.from === 'archive') {
-      const url = this.#client.start(source.url)
-      return cachedChart(cache, '', () => this.#get(url, url))
-    }
-    // A mirror may be a registry for a repository, or the reverse.
-    const whole = source.from === 'oci' ? source.url : childPath(source.url, source.chart)
-    const version = source.from === 'oci' ? (source.tag ?? source.version) : source.version
-    if (whole.startsWith('oci://')) return pullChart(this.#client, cache, { from: 'oci', url: whole, version })
-    const at = whole.lastIndexOf('/')
-    return this.#fromIndex(this.#client.start(`${whole.slice(0, at)}/index.yaml`), whole.slice(at + 1), version)
-  }
-
-  async #get(origin: URL, url: URL): Promise<Buffer> {
-    return successful(origin, await this.#client.request(origin, url)).body
-  }
-
-  async #fromIndex(index: URL, chart: string, version: string): Promise<Chart> {
-    if (this.#lastIndex?.url !== index.href) {
-      const response = await this.#client.request(index, index, { headers: { 'accept-encoding': 'gzip' } })
-      const { body, header } = successful(index, response)
-      const text = (header('content-encoding') === 'gzip' ? await decompress(body) : body).toString()
-      this.#lastIndex = { url: index.href, text }
-    }
-    const entry = indexEntry(this.#lastIndex.text, chart, version)
-    if (entry === undefined || !URL.canParse(entry.url, index.href)) throw new RenderError('not-found', index.host)
-    // A mirror's index may name its own archives or upstream's.
-    const address = mirrored(entry.url, this.#options.mirrors)
-    if (address.startsWith('oci://')) {
-      const [, url = address, tag] = /^(.*):([\w.-]+)$/.exec(address) ?? []
-      return pullChart(this.#client, this.#options.cache, { from: 'oci', url, tag, version })
-    }
-    const url = new URL(address, index)
-    const origin = address === entry.url ? index : this.#client.start(url.href)
-    return cachedChart(this.#options.cache, entry.digest, () => this.#get(origin, url))
+      return withGitCommit(this.#client, { ...source, url }, this.#options, (read) => this.#build(read, source.path))
+    const archive = await this.#repositories.locate(source).catch((error: unknown) => {
+      // The engine may download from upstream what the mirror lacks.
+      throw error instanceof RenderError && url !== source.url ? new RenderError(error.failure, error.location) : error
+    })
+    return cachedChart(this.#options.cache, archive)
   }
 
   /** What `helm dependency build` and `helm package` make of a directory. */

@@ -2,9 +2,8 @@
 // @see https://github.com/opencontainers/distribution-spec/blob/main/spec.md
 import { listAt, textAt, textsAt } from '../../../src/core/base/records.ts'
 import type { RemoteChart } from '../../../src/core/model/previews/chart-release.ts'
-import type { Chart } from './archive.ts'
-import { cachedChart, type ChartCache, sha256 } from './cache.ts'
-import { type ChartClient, type Download, successful } from './download.ts'
+import { sha256 } from './cache.ts'
+import { type ChartArchive, type ChartClient, type Download, successful } from './download.ts'
 import { RenderError } from './render-error.ts'
 import { highestVersion } from './version-range.ts'
 
@@ -15,7 +14,7 @@ const DIGEST = /^sha256:[0-9a-f]{64}$/
 
 type OciChart = Extract<RemoteChart, { from: 'oci' }>
 
-export async function pullChart(client: ChartClient, cache: ChartCache, source: OciChart): Promise<Chart> {
+export async function locateInRegistry(client: ChartClient, source: OciChart): Promise<ChartArchive> {
   const registry = openRegistry(client, source)
   const reference = source.digest ?? source.tag ?? (await tagOf(registry, source.version))
   if (!DIGEST.test(reference) && !/^\w[\w.-]{0,127}$/.test(reference)) throw new RenderError('not-found', registry.host)
@@ -25,11 +24,22 @@ export async function pullChart(client: ChartClient, cache: ChartCache, source: 
       throw new RenderError('invalid-chart', registry.host)
     return body
   }
-  const layers = listAt(json(await verified(`manifests/${reference}`, source.digest)), 'layers')
+  const manifest = await verified(`manifests/${reference}`, source.digest).catch(async (error: unknown) => {
+    if (!(error instanceof RenderError) || error.failure !== 'not-found') throw error
+    // A registry may also answer 404 for a chart that needs credentials, and then lists no tags either.
+    const tags = await listTags(registry).catch((): readonly string[] => [])
+    if (tags.length === 0 || tags.includes(reference)) throw error
+    throw new RenderError('not-found', registry.host, { missing: source.digest ?? source.tag ?? source.version })
+  })
+  const layers = listAt(json(manifest), 'layers')
   // Without a `layerSelector`, Flux takes the first layer.
   const digest = textAt(layers.find((layer) => textAt(layer, 'mediaType') === CHART_LAYER) ?? layers[0], 'digest')
   if (!DIGEST.test(digest)) throw new RenderError('invalid-chart', registry.host)
-  return cachedChart(cache, digest.replace('sha256:', ''), () => verified(`blobs/${digest}`, digest))
+  return {
+    digest: digest.replace('sha256:', ''),
+    from: source.url,
+    download: () => verified(`blobs/${digest}`, digest),
+  }
 }
 
 interface Registry {
@@ -71,15 +81,22 @@ async function token(client: ChartClient, origin: URL, name: string, challenge: 
 /** Helm writes the `+` of a version as `_` in its tag. */
 async function tagOf(registry: Registry, range: string): Promise<string> {
   if (/^v?\d+\.\d+\.\d+(?:[-+][\w.+-]+)?$/.test(range)) return range.replace('+', '_')
+  const versions = (await listTags(registry)).map((tag) => tag.replace('_', '+'))
+  const version = highestVersion(versions, range)
+  if (version !== undefined) return version.replace('+', '_')
+  throw new RenderError('not-found', registry.host, { missing: versions.length > 0 ? range : undefined })
+}
+
+async function listTags(registry: Registry): Promise<readonly string[]> {
   let tags: readonly string[] = []
   let query: string | undefined = '?n=1000'
   for (let page = 0; query !== undefined; page++) {
     if (page === MAX_TAG_PAGES) throw new RenderError('too-large', registry.host)
     const response: Download = await registry.get(`tags/list${query}`)
-    tags = tags.concat(textsAt(json(response.body), 'tags').map((tag) => tag.replace('_', '+')))
+    tags = tags.concat(textsAt(json(response.body), 'tags'))
     query = /^<[^?>]*(\?[^>]*)>; *rel="?next/.exec(response.header('link'))?.[1]
   }
-  return highestVersion(tags, range)?.replace('+', '_') ?? ''
+  return tags
 }
 
 function json(body: Buffer): unknown {

@@ -43,6 +43,12 @@ export interface RenderedChange {
   readonly hasSchema?: true | undefined
 }
 
+export interface FailedChange extends RenderFailure {
+  readonly side: Side
+  /** The version or range that the repository is certain to lack. */
+  readonly missing?: string | undefined
+}
+
 /**
  * Renders both sides of a release, and the new side once more if it may have random fields.
  * @throws only if the signal is aborted, or the files cannot be read.
@@ -51,9 +57,9 @@ export async function renderChange(
   context: RenderContext,
   change: ReleaseChange,
   files: Readonly<Record<Side, ChartFiles>>,
-): Promise<RenderedChange | (RenderFailure & { readonly side: Side })> {
+): Promise<RenderedChange | FailedChange> {
   const hosts = [...context.hosts, ...Object.values(context.mirrors).map(chartHost)]
-  const client = new ChartClient(context.dial, hosts, context.signal)
+  const client = new ChartClient(context.dial, { hosts }, context.signal)
   const loader = new ChartLoader(client, context)
   const isUpgrade = change.before !== undefined && change.after !== undefined
   const skipsCrds = isUpgrade && change.after.skipsCrdUpgrades === true
@@ -95,7 +101,7 @@ export async function renderChange(
     }
   } catch (error) {
     if (!(error instanceof RenderError)) throw error
-    return { failure: error.failure, location: error.location, side }
+    return { failure: error.failure, location: error.location, side, missing: error.details.missing }
   } finally {
     await client.close()
   }

@@ -1,4 +1,5 @@
-import { listAt, textAt, textsAt, valueAt } from '../../../src/core/base/records.ts'
+import { parse } from 'yaml'
+import { isRecord, listAt, textAt, textsAt, valueAt } from '../../../src/core/base/records.ts'
 import { parseManifest } from '../../../src/core/gitops/documents.ts'
 import { RenderError } from './render-error.ts'
 import { highestVersion } from './version-range.ts'
@@ -9,12 +10,23 @@ export interface IndexEntry {
   readonly digest: string
 }
 
-/** Finds a chart in the `index.yaml` of a Helm repository. */
-export function indexEntry(index: string, chart: string, range: string): IndexEntry | undefined {
-  const entries = writtenByHelm(index, chart) ?? parsedWhole(index, chart)
-  const entry = entries.get(highestVersion([...entries.keys()], range) ?? '')?.()
-  const [url] = textsAt(entry, 'urls')
-  return url === undefined ? undefined : { url, digest: textAt(entry, 'digest').replace('sha256:', '') }
+/**
+ * Finds a chart in the `index.yaml` of a Helm repository. It is `unlisted` if the index has only other charts or versions.
+ * @param isTrusted - Parses an index of any size.
+ */
+export function indexEntry(
+  index: string,
+  chart: string,
+  range: string,
+  isTrusted = false,
+): IndexEntry | 'unlisted' | undefined {
+  const entries = writtenByHelm(index, chart) ?? parsedWhole(index, chart, isTrusted)
+  if (entries === undefined) return undefined
+  const entry = entries.get(highestVersion([...entries.keys()], range) ?? '')
+  if (entry === undefined) return 'unlisted'
+  const fields = entry()
+  const [url] = textsAt(fields, 'urls')
+  return url === undefined ? undefined : { url, digest: textAt(fields, 'digest').replace('sha256:', '') }
 }
 
 type Entries = ReadonlyMap<string, () => unknown>
@@ -24,7 +36,9 @@ function writtenByHelm(index: string, chart: string): Entries | undefined {
   if (!/^entries:\n {2}\S+:\n {2}- /m.test(index)) return undefined
   const heading = `\n  ${chart}:\n`
   const start = index.indexOf(`${heading}  - `)
-  if (start < 0) return new Map()
+  // The chart may be there in another spelling.
+  if (start < 0)
+    return [' ', '"', "'"].some((quote) => index.includes(`${quote}${chart}${quote.trim()}:`)) ? undefined : new Map()
   const [section = ''] = index.slice(start + heading.length - 1).split(/\n(?: {2})?[^\s-]/, 1)
   const entries = section.split('\n  - ').flatMap((entry) => {
     const text = `    ${entry}`
@@ -34,10 +48,20 @@ function writtenByHelm(index: string, chart: string): Entries | undefined {
   return new Map(entries)
 }
 
-function parsedWhole(index: string, chart: string): Entries {
+/** `undefined` for an empty index, which a server may show to those without credentials. */
+function parsedWhole(index: string, chart: string, isTrusted: boolean): Entries | undefined {
   const { documents, oversized } = parseManifest(index)
-  if (oversized) throw new RenderError('too-large')
-  const entries = valueAt(documents[0]?.value, 'entries')
+  if (oversized && !isTrusted) throw new RenderError('too-large')
+  const entries = valueAt(oversized ? parseLarge(index) : documents[0]?.value, 'entries')
   if (entries === undefined) throw new RenderError('invalid-chart')
+  if (!isRecord(entries) || Object.keys(entries).length === 0) return undefined
   return new Map(listAt(entries, chart).map((entry) => [textAt(entry, 'version'), () => entry]))
+}
+
+function parseLarge(index: string): unknown {
+  try {
+    return parse(index, { uniqueKeys: false })
+  } catch {
+    throw new RenderError('invalid-chart')
+  }
 }

@@ -1,10 +1,8 @@
-import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { type Fields, isRecord } from '../../../src/core/base/records.ts'
 import { mergeValues } from '../../../src/core/gitops/values.ts'
 import type { ChartRelease } from '../../../src/core/model/previews/chart-release.ts'
-import { helmEnvironment, inTempDirectory } from '../helm.ts'
 import { type Chart, packChart } from './archive.ts'
+import { runTemplate } from './helm.ts'
 import { type Limits, runLimited } from './limited-command.ts'
 import { yamlIn } from './load.ts'
 import { RenderError } from './render-error.ts'
@@ -44,24 +42,17 @@ export async function template(options: TemplateOptions, chart: Chart, release: 
   if (helm === undefined) throw new RenderError('helm-missing')
   if (!/^[a-z0-9][a-z0-9.-]{0,52}$/.test(release.name) || !/^[!-~]{1,253}$/.test(release.namespace))
     throw new RenderError('template')
-  const args = [
-    'template',
-    release.name,
-    './chart.tgz',
-    `--namespace=${release.namespace}`,
-    '--values=-',
+  const flags = [
     '--skip-schema-validation',
-    '--skip-tests',
     ...(release.includesCrds ? ['--include-crds'] : []),
-    ...(kubernetesVersion === undefined ? [] : [`--kube-version=${kubernetesVersion}`]),
     ...[...apiVersions, ...servedKinds(chart, apiVersions)].map((version) => `--api-versions=${version}`),
   ]
   const { files, values } = withValuesFiles(chart, release)
-  const result = await inTempDirectory(async (cwd) => {
-    await writeFile(join(cwd, 'chart.tgz'), await packChart(files), { mode: 0o600 })
-    const env = { ...helmEnvironment(cwd), ...GO_RUNTIME }
-    return runLimited({ binary: helm, args, env, cwd, input: JSON.stringify(values) }, options)
-  })
+  const { name, namespace } = release
+  const input = { release: name, namespace, chart: await packChart(files), values, kubernetesVersion }
+  const result = await runTemplate(input, flags, (command) =>
+    runLimited({ ...command, binary: helm, env: { ...command.env, ...GO_RUNTIME } }, options),
+  )
   if (result === undefined) throw new RenderError('helm-missing')
   if (result.output.length > MAX_OUTPUT_BYTES) throw new RenderError('too-large')
   if (result.exit === 0) return result.output.toString()

@@ -74,7 +74,7 @@ export function withRendered(
   const losses = [...rendered, ...standing, ...leftOut.map(leftOutLoss)]
   const broken = guesses.flatMap((guess) => {
     const problem = releases.find(({ id }) => id === guess.id)?.problem
-    return problem?.isCertain === true ? unrenderable(guess, problem.location) : []
+    return problem?.isCertain === true ? unrenderable(guess, problem) : []
   })
   const problems = [...(review.problems ?? []), ...broken]
   const secrets = guesses.flatMap(({ id, values }) =>
@@ -84,18 +84,24 @@ export function withRendered(
   return { review: hideValues(joined, secrets), superseded }
 }
 
-function unrenderable({ name, file, line }: ReleaseGuess, location: string | undefined): FileProblem {
-  // The location comes from a runner.
-  const at = location !== undefined && /^[\w./:-]{1,200}$/.test(location) ? ` in \`${location}\`` : ''
-  return {
-    code: 'manifests.unrenderable',
-    what: `with this change, \`helm template\` fails for the release \`${name}\`${at}`,
-    remedy: "Correct the values or the chart. `slipway diff` shows helm's message.",
-    retry: 'never',
-    file,
-    line,
-    column: 1,
-  }
+const PLAIN_PATH = /^[\w./:-]{1,200}$/
+
+function unrenderable(guess: ReleaseGuess, problem: NonNullable<PreviewedRelease['problem']>): FileProblem {
+  // These come from a runner.
+  const { reason, location = '', place } = problem
+  const at = PLAIN_PATH.test(location) ? ` in \`${location}\`` : ''
+  const { file, line } = place !== undefined && PLAIN_PATH.test(place.file) ? place : guess
+  const text =
+    reason === 'not-found'
+      ? {
+          what: `the release \`${guess.name}\` names a chart or a version that does not exist${at}`,
+          remedy: "Correct the chart's name or version. If it is about to be published, do that first and plan again.",
+        }
+      : {
+          what: `with this change, \`helm template\` fails for the release \`${guess.name}\`${at}`,
+          remedy: "Correct the values or the chart. `slipway diff` shows helm's message.",
+        }
+  return { code: 'manifests.unrenderable', ...text, retry: 'never', file, line, column: 1 }
 }
 
 function leftOutLoss({ id, name, file, revision }: ReleaseGuess): DataLoss {

@@ -2,9 +2,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { mkdtempDisposableSync } from 'node:fs'
+import { mkdtempDisposableSync, readdirSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { systemClock } from '../../../runner/clients/system-clock.ts'
 import { RunnerConfigDocument } from '../../../runner/config.ts'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
@@ -15,6 +15,7 @@ import { PreviewReport } from '../../../src/core/protocol/wire.ts'
 import { terminalPreview } from '../../../src/core/report/previews/preview.ts'
 import { reviewManifests } from '../../../src/review/review-manifests.ts'
 import { e2eEnvironment, FILE, REPOSITORY } from '../../e2e/environment.ts'
+import { chartArchive, chartServer, digestOf } from '../../support/chart-server.ts'
 import { localChart, localHelmRelease } from '../../support/local-chart.ts'
 import { type Files, importedSpec, object, REPOSITORY_URL, repositoryOf } from '../../support/manifests.ts'
 import { homeSpec } from '../../unit/app/harness.ts'
@@ -289,4 +290,66 @@ ${object('ConfigMap', 'a')}data: { id: "id-{{ .Values.id }}", zone: {{ .Values.z
   expect(review.objects.flatMap(({ fields = [] }) => fields)).toContainEqual(
     expect.objectContaining({ path: 'values.zone', after: 'Oslo-2' }),
   )
+})
+
+/** Serves the chart `web` at 1.0.0, as a Helm repository and as a registry. */
+async function serveChart() {
+  const server = await chartServer()
+  onTestFinished(() => server.close())
+  const archive = await chartArchive({ 'Chart.yaml': 'apiVersion: v2\nname: web\nversion: 1.0.0\n' })
+  const digest = `sha256:${digestOf(archive)}`
+  server.publish({ '1.0.0': archive })
+  server.routes.set('/v2/web/tags/list', '{"tags":["1.0.0"]}')
+  server.routes.set('/v2/web/manifests/1.0.0', JSON.stringify({ layers: [{ digest }] }))
+  server.routes.set(`/v2/web/blobs/${digest}`, archive)
+  return server
+}
+
+/** Where the check fails for a release that is not rendered. */
+async function failures(before: Files, edits: Files): Promise<readonly string[]> {
+  const { result, guesses } = await preview({ [FILE]: homeSpec(), ...before }, edits)
+  expect(result.releases.map(({ problem }) => problem?.side)).toEqual(['head'])
+  const { review } = withRendered({ cluster: 'home', losses: [], objects: [], notes: [] }, guesses, result.releases)
+  return (review.problems ?? []).map(({ file, line }) => `${file}:${line}`)
+}
+
+test('a version that the index lacks fails the check on its line, unless the cause is uncertain', async () => {
+  const { url, routes } = await serveChart()
+  const at = (version: string): Files => remoteRelease('web', url, version)
+  const stored = readdirSync(state.path, { recursive: true })
+  expect(await failures(at('1.0.0'), at('1.0.1'))).toEqual([`${APPS}/web.yaml:9`])
+  expect(await failures(at('1.0.0'), remoteRelease('wbe', url))).toHaveLength(1)
+  // The old version was downloaded, and no checksum was pinned.
+  expect(readdirSync(state.path, { recursive: true })).toEqual(stored)
+  expect(await failures(at('0.9.0'), at('1.0.1'))).toEqual([])
+  expect(await failures(at('1.0.0'), at("'{{ .version }}'"))).toEqual([])
+
+  const upstream = (version: string): Files => remoteRelease('web', 'https://charts.invalid', version)
+  const mirrored = `${homeSpec()}  mirrors: { charts: { 'https://charts.invalid': '${url}' } }\n`
+  expect(await failures({ ...upstream('1.0.0'), [FILE]: mirrored }, upstream('1.0.1'))).toEqual([])
+
+  const other = remoteRelease('other', url)
+  routes.set('/index.yaml', 'entries: {}')
+  expect(await failures(other, at('1.0.1'))).toEqual([])
+  for (const status of [404, 503]) {
+    routes.set('/index.yaml', (_, response) => response.writeHead(status).end())
+    expect(await failures(other, at('1.0.1'))).toEqual([])
+  }
+})
+
+test('a tag fails the check in its OCIRepository, if the registry lists other tags', async () => {
+  const { host, routes } = await serveChart()
+  const spec = (ref: string): string => `\n  url: oci://${host}/web\n  insecure: true\n  ref: { ${ref} }`
+  const at = (ref: string): Files => ({
+    [`${APPS}/source.yaml`]: object('source.toolkit.fluxcd.io/v1 OCIRepository', 'web', spec(ref)),
+    [`${APPS}/web.yaml`]: object(
+      'helm.toolkit.fluxcd.io/v2 HelmRelease',
+      'web',
+      '{ chartRef: { kind: OCIRepository, name: web } }',
+    ),
+  })
+  for (const ref of ['tag: 1.0.1', 'semver: 2.x'])
+    expect(await failures(at('tag: 1.0.0'), at(ref))).toEqual([`${APPS}/source.yaml:7`])
+  routes.delete('/v2/web/tags/list')
+  expect(await failures(at('tag: 1.0.0'), at('tag: 1.0.1'))).toEqual([])
 })

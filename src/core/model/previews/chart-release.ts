@@ -90,6 +90,8 @@ export interface ChartRelease {
   readonly chart: string
   /** Its URL may hold credentials, so it is never published. */
   readonly source: ChartLocation
+  /** The object that names the chart's version, if that is another one. */
+  readonly versionAt?: { readonly file: string; readonly line: number } | undefined
   /** Files of values in the downloaded chart, which `values` overrides. */
   readonly valuesFiles: readonly string[]
   /** The chart's own `values.yaml` is not used, as with Flux's `valuesFiles`. */

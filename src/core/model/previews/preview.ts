@@ -97,6 +97,8 @@ const PreviewedRelease = z.object({
       location: Text.optional(),
       /** The change is the cause, and the engine will fail in the same way. */
       isCertain: z.boolean().optional(),
+      /** Where the repository names a chart version that does not exist. */
+      place: z.object({ file: Text, line: z.int().positive() }).optional(),
     })
     .optional(),
   losses: z.array(RenderedLoss).max(PREVIEW_LIMITS.losses),

@@ -33,7 +33,7 @@ describe('a repository index', () => {
 
   test.each([written, json])('gives the highest version of the chart that is asked for', (index) => {
     expect(indexEntry(index, 'web', '*')).toEqual({ url: 'web-1.1.0.tgz', digest: 'ab' })
-    expect(indexEntry(index, 'web', '9.9.9')).toBeUndefined()
-    expect(indexEntry(index, 'db', '*')).toBeUndefined()
+    expect(indexEntry(index, 'web', '9.9.9')).toBe('unlisted')
+    expect(indexEntry(index, 'db', '*')).toBe('unlisted')
   })
 })

@@ -1,7 +1,4 @@
 import { createHash } from 'node:crypto'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { connect, type Socket } from 'node:net'
@@ -107,22 +104,6 @@ test('keeps a chart pinned when the index changes its URL', async () => {
   mirror.set('/index.yaml', index("'c.tgz?2'"))
   mirror.set('/c.tgz', bytes.encode('other'))
   await expect(fetched()).rejects.toMatchObject({ code: 'source.changed' })
-})
-
-test('pins a chart from an OCI registry', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'slipway-charts-'))
-  const helm = join(folder, 'helm')
-  // `helm pull REFERENCE --version VERSION --destination DIRECTORY`
-  const pull = `[ "$1" != pull ] || cp '${folder}/chart' "$6/cilium-$4.tgz"`
-  writeFileSync(helm, `#!/bin/sh\n${pull}\n`, { mode: 0o755 })
-  const sources = fetchedSources(direct, pins(), helm)
-  const mirrors = { charts: { 'https://helm.cilium.io': 'oci://registry.lan/charts' }, manifests: {}, binaries: {} }
-  const fetched = () => sources.objects(cilium, { mirrors, kubernetesVersion: '1.36.3' })
-  writeFileSync(join(folder, 'chart'), 'good')
-  expect([await fetched(), await fetched()]).toEqual([[], []])
-  writeFileSync(join(folder, 'chart'), 'other')
-  await expect(fetched()).rejects.toMatchObject({ code: 'source.changed' })
-  rmSync(folder, { recursive: true })
 })
 
 test('names a chart version that the repository lacks', async () => {
