@@ -1,6 +1,6 @@
 import type { Facts } from '../../src/core/model/facts.ts'
 import { listNames } from '../../src/core/base/name-list.ts'
-import { remainingSteps } from '../../src/blueprint/remaining-steps.ts'
+import { remainingDoubt, remainingSteps } from '../../src/blueprint/remaining-steps.ts'
 import { type Plan, PLANNER } from '../../src/core/model/plan.ts'
 import { messageOf, Problem } from '../../src/core/base/problem.ts'
 import type { RunEventBody } from '../../src/core/model/run-event.ts'
@@ -367,7 +367,10 @@ async function performAccepted<Lan>(
 
 function unappliedNotes(spec: ClusterSpec, plan: Plan, facts: Facts): readonly string[] {
   const remaining = remainingSteps(spec, plan, facts)
-  if (remaining.length === 0) return []
+  if (remaining.length === 0) {
+    const doubt = remainingDoubt(spec, plan, facts)
+    return doubt === undefined ? [] : [`${spec.name} is not known to match its spec: ${doubt}`]
+  }
   return [
     `${spec.name} does not match its spec yet: ${listNames(remaining)} could not be planned before this run. ${inComment().plan.replace(/\.$/, '')}`,
   ]

@@ -16,7 +16,7 @@ import { machineFacts, providerFacts, readInventories } from './provider-facts.t
 import { withPins } from '../host/host-names.ts'
 import { bucketAddress } from '../../src/core/model/runner-policy.ts'
 import { hasJoined } from '../../src/core/model/membership.ts'
-import { apiOutage, observeHost } from '../../src/core/model/facts/observations.ts'
+import { apiOutage, hostOutage, observeHost } from '../../src/core/model/facts/observations.ts'
 import { mayBeInCluster } from '../../src/core/planning/context.ts'
 import { providerOf } from '../../src/core/providers/index.ts'
 
@@ -58,7 +58,7 @@ export async function gatherFacts(spec: ClusterSpec, lan: ClusterLan, before?: F
     pendingHosts,
     clusterFacts(lan, pendingHosts),
   ])
-  const machines = machineFacts(spec, inventories, hosts)
+  const machines = withLastSeenHosts(machineFacts(spec, inventories, hosts), before)
   const infrastructure = providerFacts(inventories)
   const destroyed = 'apiSilent' in kubernetes && isDestroyed(spec, lan, machines, infrastructure)
   if (destroyed) lan.keys.forgetKubeconfig()
@@ -89,10 +89,28 @@ function lastSeen(spec: ClusterSpec, now: Facts, before: Facts | undefined): Pic
   if (!spec.machines.some((machine) => machine.role === 'control-plane' && mayRemain(machine))) return {}
   const { takenAt: at, kubernetes, gitops } = before
   if (kubernetes === undefined) return before.lastSeen === undefined ? {} : { lastSeen: before.lastSeen }
-  if (gitops === undefined) return { lastSeen: { at, kubernetes } }
+  const sizes = Object.entries(before.machines).flatMap(([name, { vm }]) =>
+    vm !== undefined && kubernetes.nodes[name]?.role === 'control-plane'
+      ? [[name, { cores: vm.cores, memoryMiB: vm.memoryMiB }] as const]
+      : [],
+  )
+  const seen = { at, kubernetes, ...(sizes.length > 0 && { sizes: Object.fromEntries(sizes) }) }
+  if (gitops === undefined) return { lastSeen: seen }
   // The status is free text, which the app redacts only in current facts.
   const { status: _, ...engine } = gitops
-  return { lastSeen: { at, kubernetes, gitops: engine } }
+  return { lastSeen: { ...seen, gitops: engine } }
+}
+
+/** Gives each unreachable host the time at which it was last inspected. */
+function withLastSeenHosts(machines: Facts['machines'], before: Facts | undefined): Facts['machines'] {
+  if (before === undefined) return machines
+  const entries = Object.entries(machines).map(([name, machine]) => {
+    const earlier = observeHost(before, name)
+    const lastSeenAt = earlier.state === 'present' ? before.takenAt : hostOutage(earlier)?.lastSeenAt
+    if (machine.host?.reachable !== false || lastSeenAt === undefined) return [name, machine] as const
+    return [name, { ...machine, host: { ...machine.host, lastSeenAt } }] as const
+  })
+  return Object.fromEntries(entries)
 }
 
 /** An outage must not make a bare version fall back to the catalogue's default. */

@@ -30,10 +30,12 @@ export function compareWithSpec(spec: ClusterSpec, facts: Facts): Comparison {
   const { plan, problems } = planWithFacts(spec, { ...facts, machines: Object.fromEntries(machines) })
   if (plan === undefined) return { problem: problems[0] ?? NOT_OBSERVED }
   const shared = clusterChange(plan)
+  // Drift is what notifies the user of a node that is down.
+  const unreachable = new Set(plan.unreachableHosts?.map(({ machine }) => machine))
   return {
     differences: [
       ...plan.machines
-        .filter(({ change }) => change !== 'untouched')
+        .filter(({ machine, change }) => change !== 'untouched' || unreachable.has(machine))
         .map(({ machine, summary }) => ({ machine, summary })),
       ...(shared === undefined ? [] : [{ summary: shared.summary }]),
     ],

@@ -4,6 +4,7 @@ import { hasRole, type StepId } from '../core/model/step.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { planWithFacts } from './versions.ts'
 import { apiResponds } from '../core/model/facts/observations.ts'
+import { unreachableHostsProblem } from '../core/model/facts/unreachable-hosts.ts'
 
 /**
  * The steps that are still needed after a plan has succeeded, such as those that could not be planned while an API was
@@ -21,4 +22,12 @@ export function remainingSteps(spec: ClusterSpec, applied: Plan, facts: Facts): 
     .filter(({ step }) => step.kind !== 'update-packages' && !hasRole(step.kind, 'observe', 'boot', 'drain'))
     .filter(({ step }) => applied.repairsOnly === true || !hasRole(step.kind, 'uncordon'))
     .map(({ id }) => id)
+}
+
+/** Why the cluster is not known to match its spec after a plan has succeeded, although no further step can be planned. */
+export function remainingDoubt(spec: ClusterSpec, applied: Plan, facts: Facts): string | undefined {
+  if (!apiResponds(facts)) return undefined
+  const { plan, problems } = planWithFacts(spec, facts)
+  if (plan !== undefined) return unreachableHostsProblem(plan)?.what
+  return applied.repairsOnly === true ? problems[0]?.what : undefined
 }

@@ -7,6 +7,7 @@ export const ALL = process.env['SLIPWAY_SWEEP'] === 'all'
  */
 export const WIDE_FILES = [
   'test/integration/cli/completion.test.ts',
+  'test/integration/cli/replace-dead-machine.test.ts',
   'test/integration/e2e/recover-up.test.ts',
   'test/integration/gitea/revert.test.ts',
   'test/integration/gitea/setup.test.ts',

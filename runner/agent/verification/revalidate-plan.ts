@@ -15,6 +15,7 @@ import { stillNeeded } from './still-needed.ts'
 import { checkHostNames, withHostAddresses } from '../../../src/core/planner/hosts/names.ts'
 import { detachedProblem } from '../../../src/core/model/detached.ts'
 import { apiOutage, observeCluster } from '../../../src/core/model/facts/observations.ts'
+import { hasHostReturned } from '../../../src/core/model/facts/unreachable-hosts.ts'
 
 /**
  * Returns the part of an accepted plan to run on the machines in their current state, or the reason to run nothing. The
@@ -40,7 +41,15 @@ export function revalidatePlan(
   const moved = changedMachines(plan, fresh, second)
   const reachableAgain = apiOutage(facts) !== undefined && observeCluster(observed).state === 'present'
   if (reachableAgain && (moved !== undefined || hasNewSteps(plan, fresh.plan)))
-    return { refusal: plannedWhileUnreachable(spec.name) }
+    return {
+      refusal: outageChanged(
+        `the API of ${spec.name} was unreachable when this was planned; it is back, and more steps are needed`,
+      ),
+    }
+  if (moved !== undefined && hasHostReturned(plan, observed))
+    return { refusal: outageChanged(`a node of ${spec.name} was unreachable when this was planned, and is back`) }
+  if (fresh.plan?.repairsOnly === true && plan.repairsOnly !== true)
+    return { refusal: outageChanged(`an outage has begun since this was planned, and blocks changes to ${spec.name}`) }
   if (moved !== undefined) return { refusal: new Problem(moved) }
   if (fresh.plan === undefined) return { plan, notes: [] }
   const [denied] = policyProblems(fresh.plan, observed, undefined, config)
@@ -56,10 +65,10 @@ function hasNewSteps(planned: Plan, now: Plan | undefined): boolean {
   return now?.steps.some(({ step }) => !known.has(canonical(step))) === true
 }
 
-function plannedWhileUnreachable(cluster: string): Problem {
+function outageChanged(what: string): Problem {
   return new Problem({
     code: PLANNED_WHILE_UNREACHABLE,
-    what: `the API of ${cluster} was unreachable when this was planned; it is back, and more steps are needed`,
+    what,
     remedy: 'Slipway plans again automatically, so there is usually nothing to do.',
     retry: 'later',
   })

@@ -1,5 +1,5 @@
 import type { Plan } from '../../../src/core/model/plan.ts'
-import { hasRole } from '../../../src/core/model/step.ts'
+import { hasRole, type PlannedStep } from '../../../src/core/model/step.ts'
 
 /**
  * Drops the removals that a plan from fresh facts no longer contains, such as a node whose VM seemed to be gone and is
@@ -7,7 +7,7 @@ import { hasRole } from '../../../src/core/model/step.ts'
  * detect by themselves that they are done.
  */
 export function stillNeeded(reviewed: Plan, now: Plan): Plan {
-  const needed = new Set(now.steps.map(({ id }) => id))
+  const needed = new Set([...now.steps, ...unconfirmedDrains(reviewed, now)].map(({ id }) => id))
   const gone = new Map(
     reviewed.steps
       .filter(({ id, step }) => hasRole(step.kind, 'drain', 'remove', 'destroy') && !needed.has(id))
@@ -23,4 +23,14 @@ export function stillNeeded(reviewed: Plan, now: Plan): Plan {
       .filter(({ id }) => !gone.has(id))
       .map((step) => ({ ...step, after: [...new Set(waits(step.after))] })),
   }
+}
+
+/** A plan has no maintenance for a node that it could not inspect. The reviewed steps still run there, and need their drain. */
+function unconfirmedDrains({ steps }: Plan, { apiUnreachable, unreachableHosts = [] }: Plan): readonly PlannedStep[] {
+  const maintained = steps.filter(({ step }) => hasRole(step.kind, 'uncordon')).map(({ machine }) => machine)
+  const unknown = apiUnreachable === undefined ? unreachableHosts.map(({ machine }) => machine) : maintained
+  return steps.filter(
+    ({ step, machine }) =>
+      hasRole(step.kind, 'drain') && maintained.includes(machine) && unknown.some((one) => one === machine),
+  )
 }

@@ -1,7 +1,7 @@
-import { remainingSteps } from '../../../src/blueprint/remaining-steps.ts'
+import { remainingDoubt, remainingSteps } from '../../../src/blueprint/remaining-steps.ts'
 import { inLocalRun } from '../../../src/core/report/continuation.ts'
 import { workloadGate } from '../../cluster/workload-gate.ts'
-import { planWithFacts, resolveVersions } from '../../../src/blueprint/versions.ts'
+import { resolveVersions } from '../../../src/blueprint/versions.ts'
 import type { Facts } from '../../../src/core/model/facts.ts'
 import type { Plan } from '../../../src/core/model/plan.ts'
 import type { ProblemFields } from '../../../src/core/base/problem.ts'
@@ -18,6 +18,7 @@ import { repositoryOfCluster } from '../../state/stored-clusters.ts'
 import { lockWriter } from '../../state/writer-lock.ts'
 import { type LanSession, withLan } from '../lan-session.ts'
 import { awaitDeployKey } from '../manual-deploy-key.ts'
+import { awaitPlan } from './await-plan.ts'
 import { selectedPlan } from './limited-plan.ts'
 import { runId, runLocally, type RunView } from './local-run.ts'
 import type { Part } from '../../../src/core/model/step.ts'
@@ -26,6 +27,7 @@ import { prepareVolumes, type VolumesUi } from './apply-volumes.ts'
 import { volumeMaintenance } from '../volumes.ts'
 import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
 import { apiOutage } from '../../../src/core/model/facts/observations.ts'
+import { unreachableHostsProblem } from '../../../src/core/model/facts/unreachable-hosts.ts'
 
 export interface ApplyRequest {
   readonly config: RunnerConfig
@@ -48,6 +50,8 @@ export interface ApplyRequest {
 
 /** How an apply informs and asks the user. */
 export interface ApplyUi extends VolumesUi {
+  /** Reports what the plan waits for. */
+  waiting(text: string): void
   planned(plan: Plan): void
   /** Called once `runner.yaml` allows the plan. @param spec - With its versions resolved. */
   allowed(spec: ClusterSpec): Promise<void>
@@ -70,6 +74,8 @@ export type ApplyResult =
       readonly outcome: RunOutcome['outcome'] | 'incomplete'
       /** The steps that the next plan has. */
       readonly remaining?: readonly string[]
+      /** What keeps the rest from being planned. */
+      readonly doubt?: string | undefined
       readonly job: string
       readonly facts: Facts
       readonly notes: readonly string[]
@@ -110,8 +116,11 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
   }
   return await withLan(config, spec, session, async (lan, access): Promise<ApplyResult> => {
     connected = lan
-    const observed = await access.gather(spec, lan)
-    const planned = planWithFacts(spec, observed)
+    const { facts: observed, ...planned } = await awaitPlan(spec, {
+      clock: lan.clock,
+      gather: () => access.gather(spec, lan),
+      waiting: request.dryRun ? undefined : (text) => ui.waiting(text),
+    })
     const problems = [...planned.problems, ...(await request.collisions(observed))]
     if (planned.plan === undefined || problems.length > 0) return { outcome: 'invalid', problems }
     const plan = selectedPlan(planned.plan, request, observed)
@@ -131,7 +140,9 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
         : undefined
     if (plan.steps.length === 0) {
       await purgeExpired?.()
-      return { outcome: 'nothing-to-do' }
+      const unknown = unreachableHostsProblem(plan)
+      if (unknown === undefined) return { outcome: 'nothing-to-do' }
+      return request.dryRun ? { outcome: 'planned' } : { outcome: 'invalid', problems: [unknown] }
     }
 
     const denied = localPolicyProblems(plan, spec, observed, config)
@@ -161,7 +172,9 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
     if (outcome.outcome === 'succeeded' && isWhole && spec.lifecycle !== 'destroy') {
       const remaining = remainingSteps(spec, plan, facts)
       const isUnobserved = apiOutage(observed) !== undefined && apiOutage(facts) !== undefined
-      if (remaining.length > 0 || isUnobserved) return { outcome: 'incomplete', job, facts, notes, remaining }
+      const doubt = isUnobserved ? 'its API does not respond' : remainingDoubt(spec, plan, facts)
+      if (remaining.length > 0 || doubt !== undefined)
+        return { outcome: 'incomplete', job, facts, notes, remaining, doubt }
     }
     if (outcome.outcome === 'succeeded' && isWhole) recordAppliedSpec(keys, repository, resolveVersions(spec, observed))
     return { outcome: outcome.outcome, job, facts, notes }

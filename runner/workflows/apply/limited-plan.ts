@@ -13,8 +13,12 @@ export function selectedPlan(
 ): Plan {
   const ofParts = parts === undefined ? whole : planOfParts(whole, parts)
   const plan = limit === undefined ? ofParts : limitedPlan(ofParts, limit)
-  const notes = plan === whole ? [] : replacedFileNotes(facts, plan.steps)
-  return notes.length === 0 ? plan : { ...plan, notes }
+  if (plan === whole) return plan
+  const notes = replacedFileNotes(facts, plan.steps)
+  const unreachableHosts = (whole.unreachableHosts ?? []).filter(
+    ({ machine }) => (parts?.includes('hosts') ?? true) && (limit?.includes(machine) ?? true),
+  )
+  return { ...plan, ...(notes.length > 0 && { notes }), ...(unreachableHosts.length > 0 && { unreachableHosts }) }
 }
 
 /**

@@ -75,7 +75,7 @@ export async function recoverCluster(
   lock.raiseFence(proposal.fence)
   restartRetention(keys, repository, spec.name, systemClock.now())
   await commitKeys(keys, staging, directory, spec)
-  const isApplied = proposal.plan?.steps.length === 0
+  const isApplied = proposal.plan?.steps.length === 0 && proposal.plan.unreachableHosts === undefined
   if (isApplied) recordAppliedSpec(keys, repository, resolveVersions(spec, proposal.facts))
   // Scheduled backups and rotations use the spec of the last applied commit, and no older commit may be applied.
   const file = `${directory}/applied-commit`

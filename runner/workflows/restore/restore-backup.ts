@@ -29,7 +29,7 @@ import {
   assertSpecMatchesBackup,
   mayOverwrite,
 } from './preflight.ts'
-import { restorePlan } from './restore-plan.ts'
+import { restorePlan, withOptionalWorkers } from './restore-plan.ts'
 import type { BackupContents } from '../../lan/backup.ts'
 import { restartRetention } from '../../state/retention-start.ts'
 
@@ -92,7 +92,7 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
   return await withLan(config, spec, { fence: lock.fence, repository }, async (lan, access): Promise<RestoreResult> => {
     const observed = await access.gather(spec, lan)
     const resolved = withBackupVersion(lan.spec, contents.manifest.kubernetesVersion, observed)
-    const planned = planCluster(resolved, blueprint(resolved), withoutCluster(observed))
+    const planned = planCluster(withOptionalWorkers(resolved), blueprint(resolved), withoutCluster(observed))
     if (planned.plan === undefined) return { outcome: 'rejected', problems: planned.problems }
     const { preparation, init, whole } = restorePlan(planned.plan)
     const { machine } = init.target

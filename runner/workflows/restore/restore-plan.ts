@@ -2,6 +2,7 @@ import { digest } from '../../../src/core/base/canonical.ts'
 import { type Plan, finalizePlan } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { PlannedStep, Step, StepId } from '../../../src/core/model/step.ts'
+import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 
 /** The steps that prepare the machine for a restore, and the init step that the restore replaces. */
 export interface RestorePlan {
@@ -10,6 +11,11 @@ export interface RestorePlan {
   readonly init: Step<'init-control-plane' | 'init-k3s'>
   /** The preparation and the init step, for the runner's policy check. */
   readonly whole: Plan
+}
+
+/** A restore needs only the control plane, so the planner skips workers that are down, and later plans cover them. */
+export function withOptionalWorkers(spec: BuiltSpec): BuiltSpec {
+  return { ...spec, machines: spec.machines.map((one) => (one.role === 'worker' ? { ...one, optional: true } : one)) }
 }
 
 /**

@@ -8,10 +8,12 @@ import {
   VERSIONS_CHANGED,
   ADDRESSES_RESOLVED,
 } from '../../core/model/job.ts'
+import type { Facts } from '../../core/model/facts.ts'
 import { PLANNER } from '../../core/model/plan.ts'
 import type { ProblemFields } from '../../core/base/problem.ts'
 import type { ClusterDocument, DesiredState, FactsDocument, JobDocument } from '../state/documents.ts'
-import { observeCluster } from '../../core/model/facts/observations.ts'
+import { apiResponds } from '../../core/model/facts/observations.ts'
+import { hasHostReturned } from '../../core/model/facts/unreachable-hosts.ts'
 
 /** The inputs of {@link decideNextJob}. */
 export interface ClusterState {
@@ -42,7 +44,7 @@ export type JobAction =
   | { readonly kind: 'end'; readonly current: JobDocument; readonly job: Job }
   /** Plan the active job again under the same ID. */
   | ({ readonly kind: 'replan'; readonly current: JobDocument } & PlanInputs)
-  /** A repair has brought the API back. Plan what it had to leave out, and create a job if anything is left. */
+  /** What a job could not inspect is back. Plan what it had to leave out, and create a job if anything is left. */
   | ({ readonly kind: 'follow-up'; readonly current: JobDocument } & PlanInputs)
   | ({ readonly kind: 'create'; readonly supersedes: JobDocument | undefined } & PlanInputs)
 
@@ -77,7 +79,7 @@ export function needsFacts(state: PartialState): boolean {
     isActive(current.job) ||
     current.asked < desired.asked ||
     stoppedForOutdatedFacts(current.job) ||
-    isFinishedRepair(current)
+    finishedInPart(current) !== undefined
   )
 }
 
@@ -117,7 +119,7 @@ function decideAction({ cluster, current, facts, now }: ClusterState, unlessDeci
     return { kind: 'end', current: active, job: { order, state: 'cancelled', by, progress: noProgress } }
   }
   if (current && !active && current.asked >= desired.asked) {
-    if (isFinishedRepair(current) && facts !== undefined && observeCluster(facts.facts).state === 'present')
+    if (facts !== undefined && isFollowUpDue(current, facts.facts))
       return { kind: 'follow-up', current, desired, decidedFrom: inputsDigest(desired, facts.hash) }
     const hasNewFacts = facts !== undefined && facts.hash !== current.job.order.factsHash
     if (!(stoppedForOutdatedFacts(current.job) && hasNewFacts)) return { kind: 'link', current }
@@ -148,8 +150,14 @@ function isActive({ state }: Job): boolean {
   return state === 'queued' || state === 'waiting' || state === 'running'
 }
 
-function isFinishedRepair({ job, plan }: JobDocument): boolean {
-  return job.state === 'succeeded' && plan?.repairsOnly === true
+/** The plan of a job that has succeeded, if an outage made it leave something out. */
+function finishedInPart({ job, plan }: JobDocument): JobDocument['plan'] {
+  return job.state === 'succeeded' && (plan?.repairsOnly ?? plan?.unreachableHosts) !== undefined ? plan : undefined
+}
+
+function isFollowUpDue(current: JobDocument, facts: Facts): boolean {
+  const plan = finishedInPart(current)
+  return plan !== undefined && apiResponds(facts) && (plan.repairsOnly === true || hasHostReturned(plan, facts))
 }
 
 function hasNoLease({ cluster: { lease }, now }: PartialState): boolean {

@@ -14,6 +14,7 @@ import type { DesiredState, FactsDocument, StoredPlan } from '../state/documents
 import { evaluatePolicy } from './evaluate-policy.ts'
 import { abandonedProblem } from '../tasks/abandoned-problem.ts'
 import { isUnplannable } from '../tasks/mark-unplannable.ts'
+import { unreachableHostsProblem } from '../../core/model/facts/unreachable-hosts.ts'
 
 /** How long a queued job may wait for a runner: a long weekend, but not so long that its plan is stale. */
 export const JOB_EXPIRY_MS = 4 * 24 * 3_600_000
@@ -72,6 +73,8 @@ export async function planJob(app: App, inputs: JobInputs, now: Instant): Promis
   }
   const stored = storedPlan(plan)
   if (plan.steps.length === 0) {
+    const unknown = unreachableHostsProblem(plan)
+    if (unknown !== undefined) return { job: waiting(unknown) }
     const notes = ['no changes were needed from the runner', ...(plan.notes ?? [])]
     return { plan: stored, job: { order, state: 'succeeded', progress: noProgress, notes } }
   }

@@ -111,8 +111,8 @@ async function applyDecision(
       const supersedes = action.kind === 'create' ? action.supersedes : undefined
       const planned = await planJob(app, { ...inputs, id: context.newId, desired, started: false }, now)
       if (action.kind === 'follow-up' && planned.job.state === 'succeeded' && action.current.plan !== undefined) {
-        // The repair was all that the cluster needed.
-        const { repairsOnly: _, ...plan } = action.current.plan
+        // That job was all that the cluster needed.
+        const { repairsOnly: _, unreachableHosts: __, ...plan } = action.current.plan
         return replaceJob(app, action.current, action.current.job, now, { plan, decidedFrom, turnsAt: undefined })
       }
       const log = { chunks: 0, characters: 0, dropped: 0 }

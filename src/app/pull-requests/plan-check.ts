@@ -1,5 +1,6 @@
 import { count } from '../../core/base/count.ts'
 import type { FileProblem } from '../../core/base/problem.ts'
+import type { Plan } from '../../core/model/plan.ts'
 import { type ObjectsPreview, PREVIEW_WAIT_MINUTES } from '../../core/model/previews/preview.ts'
 import { type DeletionDecision, describeDecision } from '../../core/policy/deletion-approval.ts'
 import { plainText, shorten } from '../../core/report/escape.ts'
@@ -95,9 +96,7 @@ export function buildCheck(
   // A dry run can be wrong, for example about a change that is merged with another, so it only warns.
   const rejected = [...rendered.values()].reduce((sum, result) => sum + rejectionsIn(result), 0)
   const warning = rejected === 0 ? '' : `, but a dry run rejects ${count(rejected, 'object')}`
-  const extent = planned.some(({ derived }) => derived.plan?.apiUnreachable)
-    ? ' in part, without the Kubernetes API'
-    : ''
+  const extent = describeExtent(planned.flatMap(({ derived }) => derived.plan ?? []))
   const title =
     names.length === 0
       ? 'No cluster changes'
@@ -112,6 +111,11 @@ export function buildCheck(
     summary: 'See the plan comment for what merging will do.',
     annotations: [],
   }
+}
+
+function describeExtent(plans: readonly Plan[]): string {
+  if (plans.some(({ apiUnreachable }) => apiUnreachable)) return ' in part, without the Kubernetes API'
+  return plans.some((plan) => plan.unreachableHosts ?? plan.repairsOnly) ? ' in part, because of an outage' : ''
 }
 
 function deletionCheck(

@@ -68,6 +68,7 @@ export const StoredPlan = z.object({
   apiUnreachable: z.object({ lastSeenAt: z.string().exactOptional() }).exactOptional(),
   repairsOnly: z.literal(true).exactOptional(),
   outages: z.array(z.string()).exactOptional(),
+  unreachableHosts: z.array(z.object({ machine: z.string(), lastSeenAt: z.string().exactOptional() })).exactOptional(),
   steps: z.array(
     z.object({
       id: z.string(),

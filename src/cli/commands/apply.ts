@@ -57,13 +57,13 @@ export const apply: CommandSpec<ApplyOptions> = {
     ['-v, --verbose', 'Show the scripts that run on hosts and the API requests, without their parameters'],
   ],
   details:
-    'Uses the same executor and policy checks as a runner, with your own `runner.yaml`. It inspects the machines, shows the plan, asks for confirmation, and resumes where an earlier run stopped. Only one process at a time can change a cluster. The first Ctrl-C interrupts the running steps and records the result, and the second exits immediately. A task that Proxmox has begun, such as creating a VM, goes on there. Either way, the next run waits for it and detects what is already done. `--only` and `--skip` never touch another part, so a step that must follow a skipped one is skipped too. Unless the run is partial, it first protects and stamps [retained volumes](../how-to/restore-a-volume.md) as a runner does, lists the expired ones, and asks before it purges them. The part `components` is what the runner installs itself, such as the CNI.',
+    'Uses the same executor and policy checks as a runner, with your own `runner.yaml`. It inspects the machines, shows the plan, asks for confirmation, and resumes where an earlier run stopped. If it has nothing to do but the API or a node is unreachable, it waits up to five minutes and plans again. Only one process at a time can change a cluster. The first Ctrl-C interrupts the running steps and records the result, and the second exits immediately. A task that Proxmox has begun, such as creating a VM, goes on there. Either way, the next run waits for it and detects what is already done. `--only` and `--skip` never touch another part, so a step that must follow a skipped one is skipped too. Unless the run is partial, it first protects and stamps [retained volumes](../how-to/restore-a-volume.md) as a runner does, lists the expired ones, and asks before it purges them. The part `components` is what the runner installs itself, such as the CNI.',
   output:
     "one JSON document per line: { kind: 'plan', plan: Plan }, { kind: 'expired-volumes', volumes } if any would be purged, each RunEvent as it occurs, { kind: 'deploy-key', title, publicKey, page } when a key must be registered, and finally { kind: 'result', outcome: 'nothing-to-do' | 'planned' | 'declined' | 'succeeded' | 'incomplete' | 'stopped' | 'cancelled', job?, notes?: string[], remaining?: string[] }",
   exits: {
     0: 'the cluster matches the spec (with `--limit`, `--only` or `--skip`, the selected steps are done)',
-    1: 'error: the plan was denied or declined, a step failed, or more steps turned out to be needed',
-    2: 'with `--dry-run`: there are changes',
+    1: 'error: the plan was denied or declined, a step failed, more steps turned out to be needed, or the API or a node stayed unreachable',
+    2: 'with `--dry-run`: there are changes, or a node could not be inspected',
     130: 'interrupted',
   },
   async run(call) {
@@ -106,6 +106,7 @@ export const apply: CommandSpec<ApplyOptions> = {
         },
       },
       {
+        waiting: (text) => call.printError(`· ${text}\n`),
         planned(plan) {
           print(terminalPlan(plan, { steps: options.steps === true }))
           json({ kind: 'plan', plan })
@@ -192,8 +193,8 @@ function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>):
       else if (result.facts.imported.recorded !== undefined) print(`\nNext: ${invocation} status ${cluster}\n`)
       return 0
     case 'incomplete': {
-      const { remaining = [] } = result
-      const why = remaining.length === 0 ? 'its API does not respond' : `it still needs ${listNames(remaining)}`
+      const { remaining = [], doubt } = result
+      const why = doubt === undefined ? `it still needs ${listNames(remaining)}` : visible(doubt)
       print(`\n✖ The planned steps are done, but ${cluster} is not as its spec says yet: ${why}.\n`)
       print(`Next: ${invocation} apply ${cluster}\n`)
       return 1

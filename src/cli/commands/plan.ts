@@ -16,7 +16,7 @@ import {
 import { compareWithBase } from '../workspace/base-comparison.ts'
 import type { CommandSpec } from '../command.ts'
 import { asProblem } from '../output/failure.ts'
-import { type FactsSource, factsSource, readPlanFacts } from '../workspace/facts-source.ts'
+import { type FactsSource, factsSource, readPlanFacts, whyAssumed } from '../workspace/facts-source.ts'
 import { sourceWarningText, missingHostKeysProblem } from '../workspace/gitops-source.ts'
 import { findRunnerConfig, runnerWarningText } from '../workspace/runner-file.ts'
 
@@ -44,10 +44,10 @@ export const plan: CommandSpec<{
     ['--base <commit>', 'Compare manifests, mirrors, keys and packages with this commit (default: the default branch)'],
   ],
   details:
-    'Changes nothing. Without `--facts`, the machines are inspected if there is a `runner.yaml`. Otherwise the plan assumes a new cluster, and says so. Your own objects that a merge would add, change or delete are listed first; they do not affect the exit status.',
+    'Changes nothing. Without `--facts`, the machines are inspected if there is a `runner.yaml`. Otherwise what would change is unknown: the plan says so, and shows the steps of a first build. Your own objects that a merge would add, change or delete are listed first; they do not affect the exit status.',
   output:
     "{ clusters: { cluster: string, problems: Problem[], facts: { from: 'live' | 'none' | 'file', document?: Facts }, plan?: Plan, denied: Problem[], rootChanges: string[] }[], manifests: { cluster: string, losses: DataLoss[], objects: ManifestChange[], notes: string[], warnings?: Problem[] }[] }",
-  exits: { 0: 'no changes', 1: 'error; there is no plan', 2: 'there are changes' },
+  exits: { 0: 'no changes', 1: 'error; there is no plan', 2: 'there are changes, or a node could not be inspected' },
   async run({ options, args, globals, terminal, invocation, print, printError, json }) {
     const workspace = await openWorkspace(globals, terminal, options.at)
     const clusters = await readBuildable(workspace, args)
@@ -67,13 +67,14 @@ export const plan: CommandSpec<{
       print(`· Helm charts are not rendered here. To see their objects and every field, run ${invocation} diff\n\n`)
     const planned: Planned[] = []
     for (const cluster of clusters) planned.push(await planOne(workspace, cluster, source, config))
-    for (const { cluster, plan: found, problems, denied } of planned) {
+    for (const { cluster, plan: found, facts, problems, denied } of planned) {
       const review = manifests.find((one) => one.cluster === cluster)
       const beyond = {
         changes:
           review !== undefined || rootChangesOf(cluster).length > 0 || base?.changedBundles.includes(cluster) === true,
         losses: (review?.losses.length ?? 0) > 0,
         maintenance: base?.maintenance.get(cluster)?.phrase,
+        notInspected: facts && (await whyAssumed(workspace, facts)),
       }
       if (found === undefined) print(terminalProblems(problems))
       else print(terminalPlan(found, { steps: options.steps === true, ...beyond }))
@@ -89,11 +90,12 @@ export const plan: CommandSpec<{
     const status =
       misread.length > 0 || planned.some(({ plan: found }) => found === undefined)
         ? 1
-        : planned.some(({ plan: found }) => (found?.steps.length ?? 0) > 0)
+        : planned.some(({ plan: found }) => (found?.steps.length ?? 0) > 0 || found?.unreachableHosts !== undefined)
           ? 2
           : 0
-    if (status === 2) {
-      const changed = planned.filter(({ plan: found }) => (found?.steps.length ?? 0) > 0)
+    const changed = planned.filter(({ plan: found }) => (found?.steps.length ?? 0) > 0)
+    if (status === 2 && changed.length === 0) print(`Next: ${invocation} doctor\n`)
+    else if (status === 2) {
       const allowed = changed.find(({ denied }) => denied.length === 0)
       print(
         allowed === undefined

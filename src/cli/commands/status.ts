@@ -48,6 +48,7 @@ import { updatesNotices } from '../../core/unattended/status.ts'
 import { rootAccessNotes } from '../../core/policy/root-access.ts'
 import { apiOutage } from '../../core/model/facts/observations.ts'
 import { outageProblem } from '../../core/planner/outage.ts'
+import { unreachableHostsProblem } from '../../core/model/facts/unreachable-hosts.ts'
 
 const WITHOUT_RUNNER =
   'If a runner serves this repository, run this command on its machine, open the dashboard, or comment `/slipway status` on a pull request.'
@@ -149,6 +150,7 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
   // A plan's notes have the details.
   const details = planned.plan === undefined ? outage : undefined
   const unreachable = outage === undefined || isReported ? [] : [outageProblem(cluster, details)]
+  const hosts = planned.plan && unreachableHostsProblem(planned.plan)
   const drift = unknown === undefined ? await liveDrift(spec, facts, config) : undefined
   return {
     cluster,
@@ -161,7 +163,12 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
     ...(await recordedUpdates(spec, config)),
     planOnlyNotes: rootAccessNotes(spec, true),
     ...(drift && { drift }),
-    problems: [...planned.problems, ...unreachable, ...(failure === undefined ? [] : [failure])],
+    problems: [
+      ...planned.problems,
+      ...unreachable,
+      ...(hosts === undefined ? [] : [hosts]),
+      ...(failure === undefined ? [] : [failure]),
+    ],
   }
 }
 
@@ -240,6 +247,7 @@ function statusText({
     .join('')
   const output = `${state}${notes}${problems.length === 0 ? '' : terminalProblems(problems)}`
   if (problems.length > 0 && plan === undefined) return output
+  if (plan?.steps.length === 0 && plan.unreachableHosts !== undefined) return output
   if (drift !== undefined) return `${output}${driftText(cluster, drift)}`
   // A note may name a difference that no plan corrects, such as the image of an existing VM.
   const hasFailedApp = apps?.items.some((app) => app.state === 'failed') === true

@@ -12,13 +12,11 @@ import type { Call } from '../call.ts'
 import { asProblem } from '../output/failure.ts'
 import { writeFileAtomic } from './file-io.ts'
 import { openWorkspace, type ParsedCluster, readBuildable, type Workspace } from './clusters.ts'
-import { factsSource, readPlanFacts } from './facts-source.ts'
+import { factsSource, readPlanFacts, whyAssumed } from './facts-source.ts'
 import { findRunnerConfig } from './runner-file.ts'
 import { jobDenials, siteDenials } from '../../core/policy/runner-denials.ts'
 import type { Denial } from '../../core/model/runner-policy.ts'
 import { describeDenial, linesToAllow } from '../../core/report/denials.ts'
-import { gitLine } from '../../forge/local/git.ts'
-import { clusterFile, yamlNames } from '../../core/spec/layout.ts'
 
 export interface EditOptions {
   readonly facts?: string
@@ -96,14 +94,6 @@ export async function editCluster(
 const NOT_INSPECTED =
   'the file is valid, but no machines were inspected, so the effect is unknown; the plan of a pull request shows it'
 
-/** A cluster whose file is committed may be running, and a plan without facts would call it new. */
-async function isCommitted({ copy }: Workspace, cluster: string): Promise<boolean> {
-  if (!copy.underGit) return false
-  return (
-    (await gitLine(copy.root, 'ls-tree', '--name-only', 'HEAD', '--', ...yamlNames(clusterFile(cluster)))) !== undefined
-  )
-}
-
 /** The file is written by now, so a cluster that cannot be inspected does not fail the command. */
 async function planHeadline(
   call: Call<EditOptions>,
@@ -120,11 +110,11 @@ async function planHeadline(
     const facts = await readPlanFacts(source, spec)
     const { plan, problems } = planWithFacts(spec, facts)
     if (plan === undefined) return { ...site, summary: `no plan: ${problems.map(({ what }) => what).join('; ')}` }
-    if (source.from === 'none' && (await isCommitted(workspace, spec.name))) return { ...site, summary: NOT_INSPECTED }
-    const summary = headline(plan, beyond)
+    const notInspected = await whyAssumed(workspace, facts)
+    if (notInspected === 'may-exist') return { ...site, summary: NOT_INSPECTED }
     return {
       ...site,
-      summary: source.from === 'none' ? `${summary} (no machines were inspected)` : summary,
+      summary: headline(plan, { ...beyond, notInspected }),
       ...(config && { denials: jobDenials({ plan, spec, facts }, undefined, config) }),
     }
   } catch (error) {

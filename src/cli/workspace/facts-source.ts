@@ -5,8 +5,13 @@ import { noFacts } from '../../core/model/facts.ts'
 import { Problem } from '../../core/base/problem.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { FactsJson } from '../../core/protocol/wire.ts'
+import type { BeyondPlan } from '../../core/report/plan-summary.ts'
+import { clusterFile, yamlNames } from '../../core/spec/layout.ts'
+import { gitLine } from '../../forge/local/git.ts'
+import type { Workspace } from './clusters.ts'
 import type { Terminal } from '../terminal/terminal.ts'
 import { resolvePath } from '../resolve-path.ts'
+import { observeCluster } from '../../core/model/facts/observations.ts'
 
 /** Where the facts for a plan come from: the live network, nowhere, or a saved document. */
 export type FactsSource =
@@ -30,7 +35,7 @@ export function factsSource(
   if (requested === undefined)
     return {
       from: 'none',
-      because: 'no runner.yaml found, so no machines were inspected; this plan assumes a new cluster',
+      because: 'no runner.yaml found, so no machines were inspected',
     }
   throw new Problem({
     code: 'runner.no-config',
@@ -93,4 +98,16 @@ function factsFile(file: string, cluster: string): Facts {
   if (parsed.data.cluster !== cluster) throw bad(`it describes cluster "${parsed.data.cluster}", not "${cluster}"`)
   // Zod types optional fields as possibly undefined, but parsed JSON never contains undefined.
   return parsed.data as Facts
+}
+
+/** Set if a plan from these facts is only assumed. A cluster whose file is committed may be running, so it is not called new. */
+export async function whyAssumed({ copy }: Workspace, facts: Facts): Promise<BeyondPlan['notInspected']> {
+  const cluster = observeCluster(facts)
+  if (cluster.state !== 'unknown' || cluster.reason.kind !== 'not-inspected' || facts.detached !== undefined)
+    return undefined
+  if (!copy.underGit) return 'new'
+  const files = yamlNames(clusterFile(facts.cluster))
+  return (await gitLine(copy.root, 'ls-tree', '--name-only', 'HEAD', '--', ...files)) === undefined
+    ? 'new'
+    : 'may-exist'
 }

@@ -67,11 +67,13 @@ export interface Facts {
   readonly artifacts: Readonly<Record<string, string>>
 }
 
-/** It may be outdated, so it can reject a spec and identify nodes, but no change to the cluster is derived from it. */
+/** It may be outdated, so it can reject a spec and identify what to repair, but no other change is derived from it. */
 export interface LastSeen {
   readonly at: Instant
   readonly kubernetes: KubernetesFacts
   readonly gitops?: GitopsFacts
+  /** The sizes that the control planes' VMs had, by machine. Absent if there are none. */
+  readonly sizes?: Readonly<Record<string, Pick<VmFacts, 'cores' | 'memoryMiB'>>>
 }
 
 export interface ImportedFacts {

@@ -30,6 +30,11 @@ export interface Destruction {
   readonly copies?: string
 }
 
+export interface UnreachableHost {
+  readonly machine: string
+  readonly lastSeenAt?: Instant
+}
+
 export interface MachineImpact {
   readonly machine: string
   readonly impact: Impact
@@ -51,10 +56,12 @@ export interface Plan {
   readonly detached?: true
   /** The cluster's API could not be read, so the plan is incomplete. */
   readonly apiUnreachable?: { readonly lastSeenAt?: Instant }
-  /** With `apiUnreachable`: the steps only try to bring the API back. The rest is planned once it responds. */
+  /** The steps only try to bring the API back, or renew certificates during an outage. The rest is planned afterwards. */
   readonly repairsOnly?: true
-  /** Why machines could not be inspected, such as `pve3 is offline`. Absent if all could. */
+  /** Why a provider's machines could not be inspected or changed, such as `pve3 is offline`. Absent if all could. */
   readonly outages?: readonly string[]
+  /** The nodes whose host settings are unknown, and left out of this plan. Optional machines are not listed. */
+  readonly unreachableHosts?: readonly UnreachableHost[]
   /** SHA-256 over the spec, the steps and what is destroyed. It covers no human-readable text. */
   readonly digest: string
 }

@@ -11,9 +11,9 @@ import { ifPresent } from '../base/observed.ts'
 
 /**
  * Renews certificates that expire soon: one machine at a time, control planes first, before any drain. An upgrade renews
- * them anyway. Days are counted from when the facts were gathered, so the same facts give the same plan.
+ * them anyway, unless it has to wait. Days are counted from when the facts were gathered, so the same facts give the same plan.
  */
-export function planCertificates(context: PlanContext, draft: PlanDraft): void {
+export function planCertificates(context: PlanContext, draft: PlanDraft, upgrades: 'planned' | 'deferred'): void {
   const { spec, facts, machines } = context
   const { certificates } = distributionOf(spec)
   const views = certificates.renewedRoles.flatMap((role) => machines.filter(({ machine }) => machine.role === role))
@@ -22,7 +22,7 @@ export function planCertificates(context: PlanContext, draft: PlanDraft): void {
     const until = ifPresent(view.host)?.certificatesUntil
     if (!isMember(view) || view.skipped || until === undefined) continue
     const days = daysUntil(until, Date.parse(facts.takenAt))
-    if (days > RENEW_BEFORE_DAYS || needsUpgrade(context, view)) continue
+    if (days > RENEW_BEFORE_DAYS || (upgrades === 'planned' && needsUpgrade(context, view))) continue
     draft.add({
       id: `renew-certificates/${name}`,
       step: renewalStep(context, view),

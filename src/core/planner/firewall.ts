@@ -2,7 +2,7 @@
 import { getOwn } from '../base/records.ts'
 import { ownerMark } from '../model/owner-mark.ts'
 import { kindsWithRole, type StepFields } from '../model/step.ts'
-import { isMember, type LeavingMachine, type PlanContext } from '../planning/context.ts'
+import { isMember, isUnreachableMember, type LeavingMachine, type PlanContext } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { chooseRecipe, recipeDigest } from './host-recipe.ts'
 
@@ -25,7 +25,7 @@ export function planFirewallClosing(context: PlanContext, transition: PlanContex
     const { machine, target, mark } = view
     const open = chooseRecipe(transition, view)?.recipe
     const firewall = getOwn(context.blueprint.recipes, machine.name)?.firewall
-    if (view.skipped || open === undefined || firewall === undefined) continue
+    if (view.skipped || isUnreachableMember(view) || open === undefined || firewall === undefined) continue
     // Only the firewall changes, so a host keeps its pending fixes and nothing restarts.
     const recipe = { ...open, firewall }
     if (recipeDigest(recipe) === recipeDigest(open)) continue

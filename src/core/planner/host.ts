@@ -4,7 +4,13 @@ import { needsUpgrade } from '../planning/needs-upgrade.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { acceptableDigests, chooseRecipe, hasOutdatedEgress, type RecipeChoice, recipeDigest } from './host-recipe.ts'
 import { planAwaitHost } from '../planning/await-host.ts'
-import { isMember, isApiUnreachable, type MachineView, type PlanContext } from '../planning/context.ts'
+import {
+  isApiUnreachable,
+  isMember,
+  isUnreachableMember,
+  type MachineView,
+  type PlanContext,
+} from '../planning/context.ts'
 import { isNewHost } from './hosts/new-hosts.ts'
 import { hasJoined } from '../model/membership.ts'
 import { ifPresent } from '../base/observed.ts'
@@ -26,9 +32,12 @@ export function planHosts(context: PlanContext, draft: PlanDraft): void {
   }
 }
 
-/** True for a joined host while the API is unreachable: its version is unknown, and a restart may be unsafe. */
-export function isUnobservedMember(context: PlanContext, { host }: MachineView): boolean {
-  return isApiUnreachable(context) && hasJoined(ifPresent(host))
+/**
+ * True for a node whose host is unreachable, and for a joined host while the API is: its version is then unknown, and a
+ * restart may be unsafe.
+ */
+export function isUnobservedMember(context: PlanContext, view: MachineView): boolean {
+  return isUnreachableMember(view) || (isApiUnreachable(context) && hasJoined(ifPresent(view.host)))
 }
 
 /** The facts do not cover a new host that was unreachable. `await-host` inspects it, before any host is prepared. */

@@ -1,7 +1,14 @@
 import type { MachineImpact } from '../model/plan.ts'
 import { hasRole, moreDisruptive, type Impact, type PlannedStep, type StepKind } from '../model/step.ts'
 import { providerOf } from '../providers/index.ts'
-import { isMember, isRepairOnly, type MachineView, type PlanContext, wasMember } from '../planning/context.ts'
+import {
+  isMember,
+  isRepairOnly,
+  isUnreachableMember,
+  type MachineView,
+  type PlanContext,
+  wasMember,
+} from '../planning/context.ts'
 
 /** One row per machine: those of the spec in spec order, then the leaving ones. */
 export function machineImpacts(context: PlanContext, steps: readonly PlannedStep[]): readonly MachineImpact[] {
@@ -23,9 +30,7 @@ function machineImpact(context: PlanContext, view: MachineView, steps: readonly 
   const { machine } = view
   const impact = mostDisruptive(steps)
   if (steps.length === 0) {
-    const unplanned = isRepairOnly(context) ? 'planned when the API is back' : ''
-    const summary = view.skipped ? 'unreachable and optional, so skipped' : unplanned
-    return { machine: machine.name, change: 'untouched', impact, summary }
+    return { machine: machine.name, change: 'untouched', impact, summary: whyUnplanned(context, view) }
   }
   const isRepaired = isRepairOnly(context) && wasMember(context, view)
   if (isMember(view) || isRepaired || steps.some(({ step }) => step.kind === 'renew-certificates')) {
@@ -35,6 +40,12 @@ function machineImpact(context: PlanContext, view: MachineView, steps: readonly 
     return { machine: machine.name, change: 'changes', impact, summary }
   }
   return { machine: machine.name, change: 'joins', impact, summary: providerOf(machine).describeJoin(view) }
+}
+
+function whyUnplanned(context: PlanContext, view: MachineView): string {
+  if (view.skipped) return 'unreachable and optional, so skipped'
+  if (isRepairOnly(context)) return 'planned when the API is back'
+  return isUnreachableMember(view) ? 'unreachable over SSH, so planned when it is back' : ''
 }
 
 /** Folds the steps of an upgrade, an OS update or a resize into one phrase, followed by the node's other changes. */

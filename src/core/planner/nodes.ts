@@ -1,6 +1,7 @@
+import { listNames } from '../base/name-list.ts'
 import { distributionOf, environmentOf } from '../distributions/index.ts'
-import { kindsWithRole, type StepId } from '../model/step.ts'
-import { isClusterLost, isMember, type MachineView, type PlanContext } from '../planning/context.ts'
+import { hasRole, kindsWithRole, type StepId } from '../model/step.ts'
+import { isClusterLost, isHostUnreachable, isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { apiResponds } from '../model/facts/observations.ts'
 import { ifPresent } from '../base/observed.ts'
@@ -102,19 +103,27 @@ export function planAwaitCluster({ spec, facts, machines }: PlanContext, draft: 
     environmentOf(spec).replicatesDns === true &&
     machines.length > 1 &&
     draft.ids(...kindsWithRole('join'), 'drain-node', 'uncordon-node').length > 0
-  const nodes = machines.some(({ machine }) => machine.optional) ? 'every node that is not optional' : 'every node'
+  // An optional machine may go offline at any time.
+  const required = machines.filter(({ machine }) => !machine.optional)
+  const down = required.filter((view) => staysDown(view, draft)).map(({ machine }) => machine.name)
+  const nodes = `every node${required.length < machines.length ? ' that is not optional' : ''}${down.length === 0 ? '' : ` except ${listNames(down)}`}`
   const dns = spreadsDns && apiResponds(facts) ? '; a CoreDNS pod moves if both share a node' : ''
   draft.add({
     id: `await-cluster/${spec.name}`,
     step: {
       kind: 'await-cluster',
       cluster: spec.name,
-      // An optional machine may go offline at any time.
-      nodes: machines.filter(({ machine }) => !machine.optional).map(({ machine }) => machine.name),
+      nodes: required.map(({ machine }) => machine.name).filter((name) => !down.includes(name)),
       ...(spreadsDns && { spreadsDns }),
     },
     after: draft.leaves,
     impact: 'nothing',
     summary: `${nodes} is Ready and the cluster responds${dns}`,
   })
+}
+
+/** True if the machine was down before the run and no step brings it back, so that waiting for it could only fail. */
+function staysDown(view: MachineView, { steps }: PlanDraft): boolean {
+  if (!isHostUnreachable(view) || view.node?.ready === true) return false
+  return !steps.some(({ machine, step }) => machine === view.machine.name && hasRole(step.kind, 'boot', 'join', 'init'))
 }

@@ -1,9 +1,16 @@
-// Planning while the Kubernetes API is unreachable.
+// Planning while the Kubernetes API, a host or a provider is unreachable.
 import type { ProblemFields } from '../base/problem.ts'
 import { distributionOf } from '../distributions/index.ts'
 import { API_UNREACHABLE, type Plan } from '../model/plan.ts'
-import { type ApiOutage, apiOutage, describeLastSeen } from '../model/facts/observations.ts'
-import { isApiUnreachable, isRepairOnly, type MachineView, type PlanContext, wasMember } from '../planning/context.ts'
+import { type ApiOutage, apiOutage, describeLastSeen, hostOutage } from '../model/facts/observations.ts'
+import {
+  isApiUnreachable,
+  isRepairOnly,
+  isUnreachableMember,
+  type MachineView,
+  type PlanContext,
+  wasMember,
+} from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { infrastructures } from '../providers/index.ts'
 import { createPlanContext } from './create-context.ts'
@@ -25,6 +32,12 @@ export function planRepairs(context: PlanContext, draft: PlanDraft): readonly Ma
   return machines.filter(({ machine }) => changed.has(machine.name))
 }
 
+/** The provider outages behind these problems. Empty unless they explain every problem. */
+export function blockingOutages(problems: readonly ProblemFields[]): readonly string[] {
+  const outages = problems.map((problem) => infrastructures.flatMap((one) => one.outageBehind(problem) ?? []))
+  return outages.some(({ length }) => length === 0) ? [] : [...new Set(outages.flat())]
+}
+
 /** Rejects what the cluster as last seen rules out for good, such as a changed address or an immutable setting. */
 export function checkAgainstLastSeen(context: PlanContext): readonly ProblemFields[] {
   const { spec, blueprint, facts } = context
@@ -42,19 +55,27 @@ export function outageProblem(cluster: string, outage: ApiOutage | undefined): P
   return {
     code: API_UNREACHABLE,
     what: `the Kubernetes API of ${cluster} is unreachable, so what has to change is unknown${seen}${error === undefined ? '' : ` (${error})`}`,
-    remedy: `Run \`slipway doctor ${cluster}\` on the runner to find the cause. If a setting caused the outage, revert it on the machine itself.`,
+    remedy: `Run \`slipway doctor ${cluster}\` on the runner to find the cause. If a setting caused the outage, revert it on the machine itself. If most control planes are lost for good, restore a backup.`,
     retry: 'later',
   }
 }
 
 /** What a plan records of the outage, for its readers and for the policy. */
-export function outageFields(context: PlanContext): Pick<Plan, 'apiUnreachable' | 'repairsOnly' | 'outages'> {
+export function outageFields(
+  context: PlanContext,
+): Pick<Plan, 'apiUnreachable' | 'repairsOnly' | 'outages' | 'unreachableHosts'> {
   const outages = infrastructures.flatMap((infrastructure) => infrastructure.outages(context.facts))
-  const providers = outages.length === 0 ? {} : { outages }
-  if (!isApiUnreachable(context)) return providers
+  const unreachableHosts = context.machines
+    .filter((view) => isUnreachableMember(view) && !view.machine.optional)
+    .map(({ machine, host }) => {
+      const lastSeenAt = hostOutage(host)?.lastSeenAt
+      return { machine: machine.name, ...(lastSeenAt !== undefined && { lastSeenAt }) }
+    })
+  const machines = { ...(outages.length > 0 && { outages }), ...(unreachableHosts.length > 0 && { unreachableHosts }) }
+  if (!isApiUnreachable(context)) return machines
   const lastSeen = apiOutage(context.facts)?.lastSeen
   return {
-    ...providers,
+    ...machines,
     apiUnreachable: lastSeen === undefined ? {} : { lastSeenAt: lastSeen.at },
     ...(isRepairOnly(context) && { repairsOnly: true }),
   }

@@ -35,7 +35,7 @@ import { planVolumeRetention, retentionLosses } from './volumes.ts'
 import { planImported } from './imported/plan.ts'
 import { checkNotImported } from './imported/preflight.ts'
 import { apiOutage } from '../model/facts/observations.ts'
-import { checkAgainstLastSeen, outageFields, outageProblem, planRepairs } from './outage.ts'
+import { blockingOutages, checkAgainstLastSeen, outageFields, outageProblem, planRepairs } from './outage.ts'
 
 /**
  * Compares the spec with the facts and returns the steps that reconcile them. Empty facts ({@link noFacts}) give the
@@ -66,7 +66,10 @@ export function planCluster(
   // Any other problem with a renamed machine is a consequence of the rename.
   const others = found.filter(({ where }) => !renamed.some((one) => one.where === where))
   const problems = [...renamed, ...others, ...checkAdvisories(context)]
-  if (problems.length > 0) return { problems }
+  if (problems.length > 0) {
+    const plan = renewalDuringOutage(context, problems)
+    return plan === undefined ? { problems } : { plan, problems: [] }
+  }
   const rejected = checkAgainstLastSeen(context)
   if (rejected.length > 0) return { problems: rejected }
 
@@ -91,7 +94,7 @@ export function planCluster(
   planInit(context, draft)
   planVolumeRetention(context, draft)
   planComponents(context, draft)
-  planCertificates(context, draft)
+  planCertificates(context, draft, 'planned')
   planUpgrades(transition, draft)
   planJoins(context, draft)
   planLabels(context, draft)
@@ -101,6 +104,18 @@ export function planCluster(
   distribution.planControlPlane(context, draft)
   planAwaitCluster(context, draft)
   return { plan: toPlan(context, draft), problems: [] }
+}
+
+/** A provider's outage may outlast the certificates, so they are renewed while the changes that it blocks wait. */
+function renewalDuringOutage(context: PlanContext, problems: readonly ProblemFields[]): Plan | undefined {
+  const blocking = blockingOutages(problems)
+  if (blocking.length === 0) return undefined
+  const draft = new PlanDraft()
+  planCertificates(context, draft, 'deferred')
+  if (draft.steps.length === 0) return undefined
+  const plan = toPlan({ ...context, leaving: [] }, draft)
+  const deferred = problems.map(({ what }) => `This plan only renews certificates. Other changes wait, because ${what}`)
+  return { ...plan, repairsOnly: true, outages: plan.outages ?? blocking, notes: [...deferred, ...(plan.notes ?? [])] }
 }
 
 /** Whatever the spec says, even `lifecycle: destroy`. */

@@ -6,7 +6,7 @@ import type { Step, StepFields } from '../model/step.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 import type { ClusterSpec, BuiltSpec, Kubernetes, Machine } from '../spec/cluster-spec.ts'
 import { isInNoCluster } from '../model/membership.ts'
-import { apiOutage, type ObservedHost, type PlanFacts } from '../model/facts/observations.ts'
+import { apiOutage, hostOutage, type ObservedHost, type PlanFacts } from '../model/facts/observations.ts'
 import { ifPresent } from '../base/observed.ts'
 
 /** The planner's input: the desired cluster, what the templates derive from it, and the observed state. */
@@ -85,6 +85,16 @@ export function isMember(view: MachineView): boolean {
   return view.node !== undefined && !view.rebuilt
 }
 
+/** True if the machine may exist, but did not let the runner in. The facts leave out a VM if its provider is down too. */
+export function isHostUnreachable({ host, presence }: MachineView): boolean {
+  return hostOutage(host) !== undefined || (host.state === 'unknown' && presence === 'unobserved')
+}
+
+/** True for a node whose host settings are unknown. No step is derived from them until it can be inspected again. */
+export function isUnreachableMember(view: MachineView): boolean {
+  return isMember(view) && isHostUnreachable(view)
+}
+
 /** True if the node can take pods now or soon. A reachable host that is not Ready is starting, or is being repaired. */
 export function isResponsive({ node, host }: MachineView): boolean {
   return node?.ready === true || host.state === 'present'
@@ -100,8 +110,11 @@ export function mayBeInCluster(
 }
 
 /** True if a cluster existed but its first control plane has nothing left of it. A plan then creates an empty one. */
-export function isClusterLost({ facts, firstControlPlane }: PlanContext): boolean {
-  return apiOutage(facts) !== undefined && firstControlPlane !== undefined && !mayBeInCluster(facts, firstControlPlane)
+export function isClusterLost(context: PlanContext): boolean {
+  const { facts, firstControlPlane: first } = context
+  return (
+    apiOutage(facts) !== undefined && first !== undefined && !mayBeInCluster(facts, first) && !isRepairOnly(context)
+  )
 }
 
 /** True if a cluster may exist but its API is unreachable, so the state of its nodes is unknown. */
@@ -121,5 +134,6 @@ export function wasMember({ facts }: PlanContext, view: MachineView): boolean {
  */
 export function isRepairOnly(context: PlanContext): boolean {
   const first = context.firstControlPlane
-  return first !== undefined && wasMember(context, first) && ifPresent(first.host)?.upgrading === undefined
+  if (first === undefined || ifPresent(first.host)?.upgrading !== undefined) return false
+  return context.machines.some((view) => view.machine.role === 'control-plane' && wasMember(context, view))
 }

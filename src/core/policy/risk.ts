@@ -23,7 +23,7 @@ export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] 
     .filter((destruction) => !approved.has(identify(destruction)))
     .map(({ kind, name, detail }) => (kind === 'retention' ? detail : `${kind} ${name} would be destroyed: ${detail}`))
   if (reviewed.repairsOnly === true && now.repairsOnly !== true && now.steps.length > 0)
-    risks.push('the Kubernetes API was unreachable, so only repairs were reviewed')
+    risks.push('only repairs were reviewed, because of an outage')
   for (const machine of now.machines) {
     const before = reviewedMachines.get(machine.machine)
     if (IMPACTS.indexOf(machine.impact) > IMPACTS.indexOf(approvedImpact(before)))

@@ -592,6 +592,7 @@ export const FactsJson = CurrentFacts.extend({
       at: InstantText,
       kubernetes: CurrentFacts.shape.kubernetes.unwrap(),
       gitops: CurrentFacts.shape.gitops,
+      sizes: z.record(z.string().max(253), z.strictObject({ cores: z.number(), memoryMiB: z.number() })).optional(),
     })
     .optional(),
 })

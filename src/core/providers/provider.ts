@@ -57,6 +57,8 @@ export interface Infrastructure {
   plan(context: PlanContext, draft: PlanDraft): void
   /** One phrase for each outage that hides instances of the cluster, such as `pve3 is offline`. */
   outages(facts: PlanFacts): readonly string[]
+  /** A phrase for the outage that a preflight error is due to. `undefined` if the error has another cause. */
+  outageBehind(problem: ProblemFields): string | undefined
   /** Notes for the plan: one sentence each, without a final period. */
   notes(context: PlanContext): readonly string[]
   /** The provider's resources that a step uses and `runner.yaml` does not allow. */

@@ -4,6 +4,7 @@ import { type Impact, IMPACTS, kindOf, moreDisruptive, type PlannedStep, stepDef
 import { importHeadline } from './imported.ts'
 import { minorOf } from '../catalog/catalog.ts'
 import { formatMinute } from '../base/instant.ts'
+import { describeUnreachableHosts } from '../model/facts/unreachable-hosts.ts'
 
 /** A plan without the step payloads, which reports do not need. */
 export type PlanView = Omit<Plan, 'steps'> & { readonly steps: readonly Omit<PlannedStep, 'step'>[] }
@@ -20,6 +21,8 @@ export interface BeyondPlan {
   readonly losses?: boolean
   /** Such as `turns on unattended updates`. */
   readonly maintenance?: string | undefined
+  /** The plan was made without facts. `may-exist`: the cluster's file is committed, so it may be running. */
+  readonly notInspected?: 'new' | 'may-exist' | undefined
 }
 
 type HeadlinePlan = Omit<PlanView, 'destroys'> & { readonly destroys: readonly Omit<Destruction, 'fingerprint'>[] }
@@ -27,7 +30,11 @@ type HeadlinePlan = Omit<PlanView, 'destroys'> & { readonly destroys: readonly O
 /** The one-line summary of a plan, e.g. `2 machines join, 1 reboots, nothing is destroyed`. */
 export function headline(plan: HeadlinePlan, beyond: BeyondPlan = {}): string {
   if (plan.detached === true) return 'detached'
-  const { outages = [] } = plan
+  if (beyond.notInspected === 'may-exist' && initStep(plan) !== undefined)
+    return 'not inspected, so what would change is unknown; the steps below apply only if it has not been built yet'
+  if (beyond.notInspected !== undefined) return `${describeChanges(plan, beyond)} (no machines were inspected)`
+  const hosts = plan.unreachableHosts === undefined ? [] : [describeUnreachableHosts(plan.unreachableHosts)]
+  const outages = [...(plan.outages ?? []), ...hosts]
   if (plan.apiUnreachable !== undefined) return [...outages, outageHeadline(plan.apiUnreachable)].join(' and ')
   const changes = describeChanges(plan, beyond)
   return outages.length === 0 ? changes : `${outages.join(' and ')}, so this plan is incomplete: ${changes}`
@@ -35,6 +42,7 @@ export function headline(plan: HeadlinePlan, beyond: BeyondPlan = {}): string {
 
 function describeChanges(plan: HeadlinePlan, beyond: BeyondPlan): string {
   if (plan.steps.length === 0 && beyond.maintenance !== undefined) return beyond.maintenance
+  if (plan.steps.length === 0 && plan.unreachableHosts !== undefined) return 'no known machine changes'
   if (plan.steps.length === 0) return beyond.changes === true ? 'no machine changes' : 'nothing to change'
   const record = beyond.changes === true ? undefined : importHeadline(plan.steps)
   if (record !== undefined) return record

@@ -325,7 +325,7 @@ function openingParagraph(plan: PlanView, { durations = {}, components = [], man
   // The cluster does not match the spec until the engine has changed these.
   if (plan.steps.length === 0 && components.length + (manifests?.objects.length ?? 0) > 0) return ''
   if (plan.steps.length === 0)
-    return `${plan.notes === undefined ? 'The cluster' : 'Everything that could be inspected'} matches the spec.`
+    return `${(plan.notes ?? plan.unreachableHosts) === undefined ? 'The cluster' : 'Everything that could be inspected'} matches the spec.`
   const { seconds } = estimate(plan, durations)
   const duration = formatEstimate(seconds)
   const disrupted = plan.machines.filter(({ change, impact }) => change === 'changes' && isDisruptive(impact))
@@ -492,7 +492,13 @@ function stepsBeforeMerge({
   ]
 }
 
-function nextAfterApproval({ plan, next, bundle, manifests, existing }: ClusterPlanReport, noun: string): string {
+function nextAfterApproval(
+  { plan, next, bundle, manifests, existing, pending }: ClusterPlanReport,
+  noun: string,
+): string {
+  const changesSpec = pending === undefined && bundle?.sameSpec !== true
+  if (plan?.steps.length === 0 && plan.unreachableHosts !== undefined && changesSpec)
+    return `bring ${joinWithAnd(plan.unreachableHosts.slice(0, MAX_NAMED).map(({ machine }) => inlineCode(machine)))} back, and Slipway plans again without a push. If you merge this ${noun} first, steps that are not shown here wait for \`/slipway apply\`.`
   if (plan?.steps.length === 0 && existing?.maintenance !== undefined)
     return `merge this ${noun}. The new \`upgrades\` settings take effect with the merge.`
   if (plan?.steps.length === 0 && (manifests?.objects.length ?? 0) + (manifests?.losses.length ?? 0) > 0)

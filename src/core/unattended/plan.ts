@@ -51,7 +51,7 @@ export function planUnattended(
   const draft = new PlanDraft()
   planSnapshot(context, draft, 'before unattended updates')
   for (const view of views) {
-    planCertificates({ ...context, machines: [view] }, draft)
+    planCertificates({ ...context, machines: [view] }, draft, 'planned')
     const { name } = view.machine
     if (runnerHosts?.has(name) !== true) planUpdates(context, draft, view, name === unfinished)
   }

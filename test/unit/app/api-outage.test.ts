@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Facts } from '../../../src/core/model/facts.ts'
+import type { Facts, HostFacts } from '../../../src/core/model/facts.ts'
 import { finishRun, withCores } from './built-cluster.ts'
 import { enrolled, numbered } from './fake-runner.ts'
 import { harness, homeSpec } from './harness.ts'
@@ -83,4 +83,36 @@ test.each([
   await runner.events(order.id, fence, numbered([{ kind: 'finished', outcome: 'succeeded', notes: [] }]))
   await upload(withCores(facts, 'cp-1', 7))
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code } })
+})
+
+const withHost = (facts: Facts, host: HostFacts): Facts => ({
+  ...facts,
+  machines: { ...facts.machines, 'w-1': { ...facts.machines['w-1'], host } },
+})
+const outdated = (facts: Facts): Facts =>
+  withHost(facts, { ...facts.machines['w-1']!.host!, recipeDigest: '0'.repeat(64) })
+const OFF: HostFacts = { reachable: false, kubeadm: 'none', lastSeenAt: '2026-10-01T12:00:00.000Z' }
+
+test('a change without known steps waits for an unreachable node, and then for approval', async () => {
+  const { h, facts, upload } = await built()
+  await upload(withHost(facts, OFF))
+  const number = await openAndPlan(h, { spec: `${homeSpec()}# open\n`, branch: 'open' })
+  expect(h.forge.comments.get(`${number}/plan`)).toMatch(/^### `home`: w-1 is unreachable.*last seen.*without a push/s)
+  await merged(h, { spec: `${homeSpec()}# edited\n`, branch: 'edit' })
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.host-unreachable' } })
+  await upload(outdated(facts))
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.moved' } })
+})
+
+test('what a run left out is planned when the node returns', async () => {
+  const { h, runner, facts, upload } = await built()
+  await upload(withHost(facts, OFF))
+  await merged(h, { spec: RESIZED, branch: 'resize' })
+  const { order, fence } = await runner.take()
+  await runner.events(order.id, fence, numbered([{ kind: 'finished', outcome: 'succeeded', notes: [] }]))
+  const resized = withCores(facts, 'cp-1', 7)
+  await upload(withHost(resized, OFF))
+  expect(await jobOf(h)).toMatchObject({ state: 'succeeded' })
+  await upload(outdated(resized))
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.moved' } })
 })

@@ -416,9 +416,14 @@ describe('plan', () => {
     const { status, out, err } = await slipway(repository.folder, ['plan', '--steps'])
     expect(status).toBe(2)
     expect(err).toContain('no runner.yaml found, so no machines were inspected')
-    expect(out).toContain('home: a new cluster of 3 machines, nothing is destroyed')
+    expect(out).toContain('home: a new cluster of 3 machines, nothing is destroyed (no machines were inspected)')
     expect(out).toContain('init-control-plane')
     expect(out).toContain('Next: ')
+    repository.git('add', '--all')
+    repository.git('commit', '--quiet', '--message', 'first')
+    const committed = await slipway(repository.folder, ['plan'])
+    expect(committed.out).toContain('home: not inspected, so what would change is unknown')
+    expect(committed.out + committed.err).not.toMatch(/new cluster|nothing is destroyed/)
   })
 
   test('is deterministic, also across a commit', async () => {

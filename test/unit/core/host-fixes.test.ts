@@ -96,8 +96,8 @@ describe('a fix that changes the containerd configuration', () => {
     expect(prepared(changed, facts)).toEqual(['cp-1', 'w-1', 'w-2'].map((name) => [name, 'live', 'unfixed']))
   })
 
-  test('lets the runner accept the earlier recipe on a node that was unreachable', () => {
-    const partial = withHosts(facts, (name, host) => (name === 'w-1' ? { reachable: false, kubeadm: 'none' } : host))
+  test('lets the runner accept the earlier recipe on a node that it has never logged in to', () => {
+    const partial = { ...facts, machines: { ...facts.machines, 'w-1': { vm: facts.machines['w-1']!.vm! } } }
     const step = plan(spec, partial).steps.find(({ id }) => id === 'prepare-host/w-1')?.step
     expect(step).toMatchObject({ earlierDigests: [oldDigest('w-1')] })
   })

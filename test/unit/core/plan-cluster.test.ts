@@ -355,8 +355,8 @@ describe('a running cluster', () => {
     expect(ids(planOf(spec, off))).toEqual(['start-vm/w-1', 'await-host/w-1', 'await-cluster/home'])
   })
 
-  test('checks an unreachable member again without reporting a change', () => {
-    const away = machineOf(facts, 'w-1', ({ vm: seen }) => ({ vm: seen!, host: { reachable: false, kubeadm: 'none' } }))
+  test('checks a member that this runner has never logged in to, without reporting a change', () => {
+    const away = machineOf(facts, 'w-1', ({ vm: seen }) => ({ vm: seen! }))
     const plan = planOf(spec, away)
     expect(ids(plan)).toEqual(['await-host/w-1', 'prepare-host/w-1', 'await-cluster/home'])
     expect(plan.machines[1]?.summary).toMatch(/^unreachable at the last refresh/)

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
+import { remainingDoubt } from '../../../src/blueprint/remaining-steps.ts'
 import { type Facts, noFacts, type VmRemovalFacts } from '../../../src/core/model/facts.ts'
 import type { ProxmoxOffer } from '../../../src/core/model/facts/proxmox-offer.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
@@ -115,6 +116,24 @@ describe('a change to VMs that has to wait for Proxmox', () => {
       expect(ids({ ...facts, takenAt: '2026-10-01T12:00:00.000Z', machines, offers: noQuorum })).toEqual([
         `renew-certificates/${CP.name}`,
       ])
+  })
+
+  test('does not block the renewal of certificates that expire soon, unless the spec has another problem', () => {
+    const machines = {
+      ...RUNNING.machines,
+      [CP.name]: { ...cp, host: { ...cp.host!, certificatesUntil: '2026-10-09' } },
+    }
+    const facts = { ...RUNNING, takenAt: '2026-10-01T12:00:00.000Z', machines, offers: noQuorum }
+    const upgraded = { ...pending, kubernetes: { ...SPEC.kubernetes, version: '1.36.4' } }
+    for (const spec of [pending, upgraded, cluster()]) {
+      const plan = planOf(spec, facts)
+      expect(plan).toMatchObject({ repairsOnly: true, destroys: [], steps: [{ id: `renew-certificates/${CP.name}` }] })
+      expect(headline(plan)).toMatch(/Proxmox has no quorum, so this plan is incomplete/)
+      expect(remainingDoubt(spec, plan, applied(plan, facts))).toBeDefined()
+    }
+    expect(codes(cluster(vm('w-2', { ...W2, cores: 9, address: '10.4.0.99' })), facts)).toContain(
+      'plan.address-changed',
+    )
   })
 
   test('does not block starting the other VMs, which itself needs quorum', () => {

@@ -114,6 +114,34 @@ describe('a cluster that was running before its API became unreachable', () => {
     expect(remainingSteps(spec, planOf(spec, stopped), running)).toEqual([])
   })
 
+  test('has the other control planes started if the first one is gone or replaced, and does not wait for it', () => {
+    const gone = { ...stopped, machines: { ...stopped.machines, 'cp-1': {}, 'cp-9': {} } }
+    const successor = vm('cp-9', { role: 'control-plane' })
+    for (const machines of [spec.machines, [successor, ...spec.machines.slice(1)]]) {
+      const { steps, repairsOnly } = planOf({ ...spec, machines }, gone)
+      expect(repairsOnly).toBe(true)
+      expect(steps.at(-1)?.step).toMatchObject({ nodes: ['w-1', 'w-2', 'cp-2', 'cp-3'] })
+    }
+  })
+
+  test('is repaired without waiting for a host that stays down', () => {
+    const dead = { ...stopped, machines: { ...stopped.machines, 'w-1': { ...down.machines['w-1'], host: OFF } } }
+    expect(planOf(spec, dead).steps.at(-1)?.step).toMatchObject({ nodes: ['cp-1', 'w-2', 'cp-2', 'cp-3'] })
+  })
+
+  test('has a running control plane resized only to undo a shrink since the API last responded', () => {
+    const cp = down.machines['cp-1']!
+    const { cores, memoryMiB } = cp.vm!
+    const shrunk = { ...down.machines, 'cp-1': { ...cp, vm: { ...cp.vm!, memoryMiB: 1024 } } }
+    const after = (earlier: number): Facts => ({
+      ...down,
+      machines: shrunk,
+      lastSeen: { ...down.lastSeen!, sizes: { 'cp-1': { cores, memoryMiB: earlier } } },
+    })
+    expect(ids(spec, after(memoryMiB))).toEqual(['resize-vm/cp-1', 'await-host/cp-1', 'await-cluster/home'])
+    for (const earlier of [1024, 2 * memoryMiB]) expect(codes(spec, after(earlier))).toEqual(['plan.api-unreachable'])
+  })
+
   test('still rejects a changed address', () => {
     for (const facts of [down, stopped])
       expect(codes(changed({ address: '10.4.0.99' }), facts)).toContain('plan.address-changed')

@@ -1,6 +1,6 @@
 import { daysUntil } from '../../health/certificates.ts'
 import type { ProblemFields } from '../../base/problem.ts'
-import { isMember, type MachineView, type PlanContext } from '../../planning/context.ts'
+import { isMember, isUnreachableMember, type MachineView, type PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
 import { listNames } from '../../base/name-list.ts'
 import { needsUpgrade } from '../../planning/needs-upgrade.ts'
@@ -18,6 +18,7 @@ export function planTailnet(context: PlanContext, draft: PlanDraft): void {
     const tailnet = joinedTailnet(context.spec, machine)
     if (tailnet === undefined || view.skipped || needsUpgrade(context, view) || ifPresent(host)?.tailnet !== undefined)
       continue
+    if (isUnreachableMember(view)) continue
     const { connection, interface: device, cidr } = tailnet
     draft.add({
       id: `join-tailnet/${machine.name}`,

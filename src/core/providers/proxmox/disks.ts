@@ -1,7 +1,7 @@
 import { getOwn } from '../../base/records.ts'
 import { diskMounts } from '../../settings/extra-disk.ts'
 import type { DiskFacts } from '../../model/facts.ts'
-import { isMember, type PlanContext } from '../../planning/context.ts'
+import { isMember, isUnreachableMember, type PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
 import type { ExtraDisk } from '../../spec/cluster-spec.ts'
 import type { VmView } from './vm-view.ts'
@@ -46,6 +46,7 @@ export function extraDiskNotes({ spec }: PlanContext, view: VmView): readonly st
   const { machine, vm, host } = view
   const willMount =
     isMember(view) &&
+    !isUnreachableMember(view) &&
     diskMounts(spec, machine).some(({ purpose }) => getOwn(ifPresent(host)?.disks ?? {}, purpose) === undefined)
   return [
     ...(vm?.disks ?? []).flatMap((disk) => driftNotes(view, disk)),

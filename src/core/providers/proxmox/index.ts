@@ -5,7 +5,7 @@ import { formatSubnet, parseAddress, subnetOf } from '../../base/ipv4.ts'
 import type { Provider } from '../provider.ts'
 import { ownedVms, removedVms, toInstance } from './instances.ts'
 import { proxmoxNotes } from './notes.ts'
-import { offlineVm, outages } from './outage.ts'
+import { offlineVm, outageBehind, outages } from './outage.ts'
 import { describeSize, needsRestart, planProxmox, planResize } from './plan.ts'
 import { checkMachine, preflightDestroy, proxmoxPreflight } from './preflight.ts'
 import { proxmoxSpec } from './spec.ts'
@@ -75,6 +75,7 @@ export const proxmox: Provider<VirtualMachine> = {
     preflightDestroy,
     plan: planProxmox,
     outages,
+    outageBehind,
     notes: proxmoxNotes,
     denials: proxmoxDenials,
   },

@@ -30,6 +30,17 @@ export function outages(facts: PlanFacts): readonly string[] {
   return [...new Set((facts.unreachableVms ?? []).map((vm) => describeOutage(facts, vm)))]
 }
 
+const OUTAGES: Readonly<Record<string, string>> = {
+  'plan.proxmox-no-quorum': 'Proxmox has no quorum',
+  'plan.provider-unreadable': 'Proxmox cannot be read',
+  'plan.node-offline': 'a Proxmox node is offline',
+  'plan.vm-unreachable': 'a VM is unreachable',
+}
+
+export function outageBehind({ code }: ProblemFields): string | undefined {
+  return getOwn(OUTAGES, code)
+}
+
 function isVmOf({ providers }: BuiltSpec, machine: Machine, { name, vmid, connection }: VmIdentity): boolean {
   if (machine.kind !== 'vm' || machine.name !== name || machine.vmid !== vmid) return false
   return getOwn(providers, machine.provider)?.connection === connection

@@ -9,7 +9,7 @@ import type { VirtualMachine } from '../../spec/cluster-spec.ts'
 import { planAttachDisks } from './disks.ts'
 import { isPartiallyCreated, vmViews, type VmView } from './vm-view.ts'
 import { planTags } from './tags.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import { apiOutage, type ApiOutage } from '../../model/facts/observations.ts'
 
 /** Downloads images, then creates, resizes and starts VMs. A resize that reboots a node is planned with the upgrades. */
 export function planProxmox(context: PlanContext, draft: PlanDraft): void {
@@ -25,7 +25,16 @@ export function planProxmox(context: PlanContext, draft: PlanDraft): void {
 
 /** While the API is unreachable, any running VM may be a node. */
 function rebootsNode({ facts }: PlanContext, view: VmView): boolean {
-  return needsRestart(view) && (isMember(view) || apiOutage(facts) !== undefined)
+  const outage = apiOutage(facts)
+  return needsRestart(view) && (isMember(view) || (outage !== undefined && !undoesResize(outage, view)))
+}
+
+/** True if a control plane has shrunk since the API last responded, and the spec gives it at least its old size again. */
+function undoesResize({ lastSeen }: ApiOutage, { machine, vm }: VmView): boolean {
+  const before = getOwn(lastSeen?.sizes ?? {}, machine.name)
+  if (before === undefined || vm === undefined) return false
+  const hasShrunk = vm.cores < before.cores || vm.memoryMiB < before.memoryMiB
+  return hasShrunk && machine.cores >= before.cores && machine.memoryMiB >= before.memoryMiB
 }
 
 /** A change of cores or memory takes effect only after a restart. */

@@ -89,3 +89,26 @@ test('evaluates the policy on more than the repairs for a full plan while the AP
   expect(revalidatePlan(job, withoutVm, allowing)).toHaveProperty('plan')
   expect(revalidatePlan(job, withoutVm, denying)).toMatchObject({ refusal: { code: 'runner.denied' } })
 })
+
+test('has the app plan again if a node is back with changes that the plan left out', () => {
+  const w1 = living.machines['w-1']!
+  const withHost = (host: NonNullable<typeof w1.host>) => ({
+    ...living,
+    machines: { ...living.machines, 'w-1': { ...w1, host } },
+  })
+  const facts = withHost({ reachable: false, kubeadm: 'none' })
+  const job = { plan: planOf(spec, facts), spec, blueprint: blueprint(spec), facts }
+  expect(revalidatePlan(job, living, config('reboot'))).toHaveProperty('plan')
+  const outdated = withHost({ ...w1.host!, recipeDigest: '0'.repeat(64) })
+  expect(revalidatePlan(job, outdated, config('reboot'))).toMatchObject({ refusal: { code: 'runner.planned-silent' } })
+})
+
+test('does not drain a node for a resize once Proxmox has lost quorum, although a renewal can be planned', () => {
+  const resized = homeSpec({ machines: spec.machines.map((one) => ({ ...one, cores: 9 })) })
+  const cp = living.machines['cp-1']!
+  const machines = { ...living.machines, 'cp-1': { ...cp, host: { ...cp.host!, certificatesUntil: '1970-01-09' } } }
+  const facts = { ...living, machines }
+  const job = { plan: planOf(resized, facts), spec: resized, blueprint: blueprint(resized), facts }
+  const now = { ...facts, offers: { lab: { nodes: {}, quorum: 'lost' as const } } }
+  expect(revalidatePlan(job, now, config('reboot'))).toMatchObject({ refusal: { code: 'runner.planned-silent' } })
+})

@@ -10,7 +10,7 @@ import { GUIDE_TOKEN } from '../../../../sim/proxmox/guide-token.ts'
 import { ownerMark } from '../../../../src/core/model/owner-mark.ts'
 import { Problem } from '../../../../src/core/base/problem.ts'
 import { FactsJson } from '../../../../src/core/protocol/wire.ts'
-import { homeSpec, host } from '../../core/plan-spec.ts'
+import { applied, homeSpec, host, planOf } from '../../core/plan-spec.ts'
 import { clusterText, MAKING, parsed, vmSite } from '../vm-site.ts'
 import { stubClient } from '../providers/proxmox/stub-client.ts'
 import { proxmoxApi } from '../../../../runner/providers/proxmox/connect.ts'
@@ -98,8 +98,12 @@ test('does not mistake a host whose script fails for an empty one', async () => 
   await using site = await vmSite()
   await site.run(site.lan, site.plan(), MAKING)
   const run = async () => ({ exit: 126, stdout: '', stderr: 'bash: /usr/bin/timeout: Input/output error\n' })
-  const facts = await gatherFacts(site.spec, { ...site.lan, remote: { ...site.lan.remote, run } })
+  const failing = { ...site.lan, remote: { ...site.lan.remote, run } }
+  const facts = await gatherFacts(site.spec, failing)
   expect(facts.machines['cp-1']?.host).toEqual({ reachable: false, kubeadm: 'none' })
+  const seen = { ...(await gatherFacts(site.spec, site.lan)), takenAt: '2026-10-01T12:00:00.000Z' }
+  const later = await gatherFacts(site.spec, failing, await gatherFacts(site.spec, failing, seen))
+  expect(FactsJson.parse(later).machines['cp-1']?.host?.lastSeenAt).toBe(seen.takenAt)
 })
 
 test("reports this cluster's VMs outside the spec as strays, and ignores others", async () => {
@@ -238,6 +242,8 @@ test('remembers what the API last reported, until no control plane is left', asy
   const later = await gatherFacts(offline, lan, await gatherFacts(offline, lan, before))
   expect(FactsJson.parse(later).lastSeen).toEqual({ at: before.takenAt, kubernetes, gitops: { engine: 'flux' } })
   expect(await gatherFacts(site.spec, lan, before)).not.toHaveProperty('lastSeen')
+  const { lastSeen } = FactsJson.parse(await gatherFacts(offline, lan, applied(planOf(homeSpec()), noFacts('home'))))
+  expect(lastSeen?.sizes).toEqual({ 'cp-1': { cores: 4, memoryMiB: 8192 } })
 })
 
 test('carries a machine that left the spec over to the next facts', async () => {
