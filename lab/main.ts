@@ -19,7 +19,7 @@ import {
 } from './artifacts/artifact.ts'
 
 /** Cache of root file systems, packages and artifacts, shared with the tests. */
-const CACHE_DIR = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
+const CACHE_DIR = process.env['LAB_KEPT'] || '/var/tmp/debian-lab'
 const POLL_INTERVAL_MS = 300
 
 const USAGE = `npm run lab -- COMMAND

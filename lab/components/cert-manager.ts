@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Artifact } from '../artifacts/artifact.ts'
+import { moduleDirectory } from '../artifacts/go-build.ts'
 import { programs } from '../artifacts/images.ts'
 import { runCommandWith } from '../command.ts'
 import type { ImageSet } from './image-set.ts'
@@ -34,14 +35,40 @@ const binary: Artifact = {
   },
 }
 
+const imageOf = (name: string): string => `quay.io/jetstack/cert-manager-${name}:v${VERSION}`
+
 /** cert-manager's five images, which share one binary. */
 export const certManager: ImageSet = {
   artifacts: [binary],
   images: (folderOf) =>
     ['controller', 'webhook', 'cainjector', 'acmesolver', 'startupapicheck'].map((name) => ({
-      reference: `quay.io/jetstack/cert-manager-${name}:v${VERSION}`,
+      reference: imageOf(name),
       layers: [programs('', join(folderOf(binary), 'cert-manager')), { files: { [name]: { link: 'cert-manager' } } }],
       entrypoint: [`/${name}`],
       user: '65532:65532',
     })),
+}
+
+/** Upstream's CRDs and the controller alone, which issues certificates without the chart or the webhook. */
+export async function certManagerController(): Promise<string> {
+  const crds = join(await moduleDirectory(MODULE, `v${VERSION}`), 'deploy/crds')
+  const definitions = readdirSync(crds).filter((name) => name.endsWith('.yaml'))
+  const controller = `apiVersion: v1
+kind: ServiceAccount
+metadata: { name: cert-manager, namespace: kube-system }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: { name: cert-manager }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin }
+subjects: [{ kind: ServiceAccount, name: cert-manager, namespace: kube-system }]
+---
+apiVersion: v1
+kind: Pod
+metadata: { name: cert-manager, namespace: kube-system }
+spec:
+  serviceAccountName: cert-manager
+  containers: [{ name: controller, image: '${imageOf('controller')}' }]
+`
+  return [...definitions.map((name) => readFileSync(join(crds, name), 'utf8')), controller].join('\n---\n')
 }

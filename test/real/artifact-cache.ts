@@ -1,7 +1,7 @@
 import { artifactId, artifactStates, type Artifact, type ArtifactState } from '../../lab/artifacts/artifact.ts'
 
 /** The lab's artifact cache. */
-export const ARTIFACT_CACHE = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
+export const ARTIFACT_CACHE = process.env['LAB_KEPT'] || '/var/tmp/debian-lab'
 
 /**
  * CI builds only the minimal set of artifacts. It uses others only if they are already cached.

@@ -22,8 +22,8 @@ import {
   artifactStates,
 } from '../../lab/artifacts/artifact.ts'
 import { skipNowWithout, skipWithout } from './prerequisites.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
 
-const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
 const missing = missingForArtifacts()
 
 /** The arguments that print each binary's version, if it has any. */
@@ -68,14 +68,14 @@ const ASKED: Readonly<Record<string, readonly (readonly [string, ...string[]])[]
 describe("the lab's artifacts", skipWithout(missing), () => {
   beforeAll(async () => {
     console.log(`Differences from the upstream builds:\n  ${UPSTREAM_DIFFERENCES.join('\n  ')}`)
-    await ensureArtifacts(KEPT, DEFAULT_ARTIFACTS, (line) => console.log(line))
+    await ensureArtifacts(ARTIFACT_CACHE, DEFAULT_ARTIFACTS, (line) => console.log(line))
   })
 
   for (const artifact of inBuildOrder(ALL_ARTIFACTS).filter(({ name }) => ASKED[name] !== undefined)) {
     const id = artifactId(artifact)
     test(`${id} is the expected artifact`, async (context) => {
-      const found = artifactStates(KEPT, [artifact]).find(({ state }) => state === 'built')
-      const refusal = artifactStates(KEPT, [artifact])[0]?.why ?? 'not built here: npm run lab -- build --all'
+      const found = artifactStates(ARTIFACT_CACHE, [artifact]).find(({ state }) => state === 'built')
+      const refusal = artifactStates(ARTIFACT_CACHE, [artifact])[0]?.why ?? 'not built here: npm run lab -- build --all'
       skipNowWithout(context, found === undefined ? `${id}: ${refusal}` : undefined)
       for (const [program, ...parameters] of ASKED[artifact.name] ?? []) {
         // Some binaries print their version and exit with an error.
@@ -94,9 +94,9 @@ describe("the lab's registry", skipWithout(missing), () => {
   let folder: SiteContent
   let registry: Registry
   beforeAll(async () => {
-    folder = await siteContent(KEPT, ['1.36.3'], (line) => console.log(line))
+    folder = await siteContent(ARTIFACT_CACHE, ['1.36.3'], (line) => console.log(line))
     registry = await openRegistry({
-      program: join(artifactDirectory(KEPT, registryProgram), 'registry'),
+      program: join(artifactDirectory(ARTIFACT_CACHE, registryProgram), 'registry'),
       folder: folder.images,
       address: '127.0.0.1',
       writable: false,
@@ -108,7 +108,7 @@ describe("the lab's registry", skipWithout(missing), () => {
   })
 
   test('serves every image that kubeadm needs, with correct layer sizes', async () => {
-    const kubeadm = join(artifactDirectory(KEPT, one.kubernetes), 'kubeadm')
+    const kubeadm = join(artifactDirectory(ARTIFACT_CACHE, one.kubernetes), 'kubeadm')
     const { stdout } = await promisify(execFile)(kubeadm, ['config', 'images', 'list', '--kubernetes-version=v1.36.3'])
     const references = stdout.trim().split('\n')
     expect(references).toHaveLength(7)

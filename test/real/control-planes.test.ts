@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
@@ -25,6 +25,7 @@ const PLANES = ['cp-1', 'cp-2', 'cp-3']
 const NODES = [...PLANES, ...['w-1', 'w-2'].slice(0, WORKERS)]
 /** The longest that an API client may wait while one of three control planes restarts or disappears, in seconds. */
 const MOST_SILENCE_S = 30
+const RECOVERY = { timeout: 300_000, interval: 5_000 }
 
 describe('three control planes behind an external load balancer', skipWithout(missing), () => {
   let site: RealEnvironment
@@ -63,6 +64,32 @@ describe('three control planes behind an external load balancer', skipWithout(mi
     await deployWorkload(site, at(TO))
     checkout = await openCheckout(site)
     expect(await status()).toMatchObject({ problems: [], stepsLeft: 0, facts: nodesOn(FROM) })
+  })
+
+  test('report an API outage in a pull request, and then its real plan without a push', async () => {
+    const spec = at(FROM)
+    const onEach = (script: string) => Promise.all(PLANES.map((name) => site.on(spec, name, script)))
+    await onEach(`mv /etc/kubernetes/manifests/kube-apiserver.yaml /root
+while pidof kube-apiserver; do kill -KILL $(pidof kube-apiserver); sleep 1; done`)
+    const resize = await site.openPullRequest({ [FILE]: spec.replace(/(cp-3.*)cores: 2/, '$1cores: 3') })
+    const planThat = (what: string, pattern: RegExp) =>
+      site.until(what, async () => {
+        const body = await site.plan(resize)
+        return pattern.test(body) ? body : undefined
+      })
+
+    const honest = await planThat('the report of the outage', /^### `home`: the Kubernetes API is unreachable/m)
+    console.log(honest)
+    expect(honest).toMatch(/last seen at.*without a push/s)
+    expect(honest).not.toMatch(/a new cluster|nothing is destroyed/)
+    await expect(checkout.run('slipway status home')).rejects.toThrow(/API is unreachable/)
+
+    await onEach('mv /root/kube-apiserver.yaml /etc/kubernetes/manifests')
+    const real = await planThat('the real plan', /^### `home`: 1 machine reboots/m)
+    console.log(real)
+    expect(real).not.toContain('unreachable')
+    expect((await site.forge.close(REPOSITORY, resize.number, 'ada')).headSha).toBe(resize.headSha)
+    await vi.waitFor(async () => expect(await status()).toMatchObject({ stepsLeft: 0, facts: nodesOn(FROM) }), RECOVERY)
   })
 
   test(

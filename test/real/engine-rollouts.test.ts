@@ -11,10 +11,21 @@ const lacking = missingForEngines()
 const APPS = `clusters/${CLUSTER}/apps`
 const WAIT = { timeout: 300_000, interval: 1_000 }
 const SYNC_MS = 120_000
+/** The node runs only images whose programs it has, and Redis's has the host's `false`. */
+const FAILING_HOOK = `apiVersion: batch/v1
+kind: Job
+metadata: { name: migrate, namespace: default, annotations: { argocd.argoproj.io/hook: PreSync } }
+spec:
+  backoffLimit: 0
+  template: { spec: { restartPolicy: Never, containers: [{ name: migrate, image: redis, command: ['false'] }] } }
+`
+const IMMUTABLE = { name: 'db', text: app('db', { label: 'other' }), cause: '`FieldImmutable` at `spec.selector`' }
+const HOOK = { name: 'web', text: `${app('web')}---\n${FAILING_HOOK}`, cause: 'Job `default/migrate`' }
+const FAILURES = { argocd: [HOOK, IMMUTABLE], fleet: [IMMUTABLE] }
 
 // Not concurrent: Octokit shares pending token requests in a process by installation ID, which two simulators have in common.
 test.for(['argocd', 'fleet'] as const)(
-  'the real %s reports a good and a bad merge',
+  'the real %s reports good and bad merges',
   skipWithout(lacking),
   async (engine, context) => {
     const { signal, onTestFailed, onTestFinished } = context
@@ -42,9 +53,10 @@ test.for(['argocd', 'fleet'] as const)(
 
     await using running = await engineApp(site)
     onTestFailed(() => console.log(running.logs.join('\n')))
+    let changes = 0
     async function merge(name: string, text: string, pattern: RegExp): Promise<string> {
       const { number } = await forge.openPullRequest(REPO, {
-        branch: name,
+        branch: `change-${++changes}`,
         title: name,
         author: 'ada',
         files: { [`${APPS}/${name}.yaml`]: text },
@@ -61,9 +73,11 @@ test.for(['argocd', 'fleet'] as const)(
     expect(await merge('web', app('web', { tag: '1.37.0' }), /Rolled out to `real`/)).toContain(
       '`default/web` 1/1 ready',
     )
-    expect(await merge('db', app('db', { label: 'other' }), /`real`: the rollout failed/)).toContain(
-      '`FieldImmutable` at `spec.selector`',
-    )
-    expect(await sync()).toMatchObject({ state: 'failed' })
+    for (const { name, text, cause } of FAILURES[engine]) {
+      expect(await merge(name, text, /`real`: the rollout failed/)).toContain(cause)
+      expect(await sync()).toMatchObject({ state: 'failed' })
+      await site.push({ [`${APPS}/${name}.yaml`]: app(name) })
+      await vi.waitFor(async () => expect(await sync()).toMatchObject({ state: 'healthy' }), WAIT)
+    }
   },
 )

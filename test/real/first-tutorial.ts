@@ -195,6 +195,8 @@ slipway config set home gitops.interval 3s`)
     url,
     cwd,
     network,
+    /** The site serves the directory `path` at `url`. */
+    files: { path: join(home, 'files'), url: site.files },
     api,
     shell,
     kubectl,

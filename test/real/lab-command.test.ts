@@ -4,19 +4,18 @@ import { promisify } from 'node:util'
 import { afterAll, describe, expect, test } from 'vitest'
 import { callDaemon, type LabStatus } from '../../lab/daemon.ts'
 import { missingForLab, missingForArtifacts } from '../../lab/requirements.ts'
+import { ARTIFACT_CACHE } from './artifact-cache.ts'
 import { skipWithout } from './prerequisites.ts'
 
-const KEPT = process.env['LAB_KEPT'] ?? '/var/tmp/debian-lab'
-
 // The daemon outlives its command by design, so it also outlives a killed run of this file.
-const running = (await callDaemon(KEPT, 'status')) as LabStatus | undefined
+const running = (await callDaemon(ARTIFACT_CACHE, 'status')) as LabStatus | undefined
 if (running !== undefined && readFileSync(`/proc/${running.pid}/environ`, 'utf8').split('\0').includes('VITEST=true'))
   await lab('down')
 
 const missing =
   missingForLab() ??
   missingForArtifacts() ??
-  ((await callDaemon(KEPT, 'status')) === undefined ? undefined : 'a lab is up here, and is left alone')
+  ((await callDaemon(ARTIFACT_CACHE, 'status')) === undefined ? undefined : 'a lab is up here, and is left alone')
 
 async function lab(...parameters: readonly string[]): Promise<{ readonly exit: number; readonly said: string }> {
   return promisify(execFile)(process.execPath, ['lab/main.ts', ...parameters]).then(
@@ -68,7 +67,7 @@ describe('npm run lab', skipWithout(missing), () => {
   })
 
   test('down leaves nothing', async () => {
-    const bridge = ((await callDaemon(KEPT, 'status')) as { readonly bridge: string }).bridge
+    const bridge = ((await callDaemon(ARTIFACT_CACHE, 'status')) as { readonly bridge: string }).bridge
     expect((await lab('down')).exit).toBe(0)
     const { stdout } = await promisify(execFile)('ip', ['-brief', 'link'])
     expect(stdout).not.toMatch(new RegExp(`^${bridge}`, 'm'))

@@ -1,21 +1,14 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { dirname, join } from 'node:path'
-import { text } from 'node:stream/consumers'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { missingForArtifacts, missingForLab } from '../../lab/requirements.ts'
-import { followFirstTutorial, REPOSITORY, WAIT } from './first-tutorial.ts'
+import { REPOSITORY, WAIT } from './first-tutorial.ts'
 import { app } from './rollout-apps.ts'
+import { APPS, FAILED, HEALTHY, openRolloutStory } from './rollout-story.ts'
 import { missingPrograms, skipWithout } from './prerequisites.ts'
 
 const missing = missingForLab() ?? missingForArtifacts() ?? missingPrograms('gitea')
-const APPS = 'clusters/home/apps'
 /** A Secret's value. Flux substitutes it into manifests, and the API server, Helm and the kubelet quote it. */
 const PLANTED = 'planted-value-7f3a'
 const NAMES = ['good', 'pushed', 'immutable', 'image', 'crash', 'first', 'second', 'third']
-/** A failing Kustomization looks at a new commit only after its health checks have timed out, after five minutes. */
-const RESULT_MS = 12 * 60_000
 
 const release = (greeting: string): string => `apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
@@ -30,61 +23,16 @@ const CHART = {
   'charts/greeter/templates/greeting.yaml': `{{ if ne .Values.greeting "hello" }}{{ fail .Values.greeting }}{{ end }}\n${app('greeter')}`,
 }
 
-/** Collects the bodies of notifications. */
-async function notificationServer(): Promise<{ readonly url: string; readonly bodies: readonly string[] }> {
-  const bodies: string[] = []
-  const server = createServer(
-    (request, response) => void text(request).then((body) => response.end(String(bodies.push(body)))),
-  )
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  onTestFinished(() => void server.close())
-  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/topic`, bodies }
-}
-
 test(
   'every merge gets its own result from real Gitea and Flux',
   { ...skipWithout(missing), timeout: 45 * 60_000 },
   async () => {
-    const notifications = await notificationServer()
-    await using homelab = await followFirstTutorial(
-      { kubernetes: ['1.36.3'] },
-      { SLIPWAY_LISTEN: '127.0.0.1:0', SLIPWAY_NOTIFY_NTFY_URL: notifications.url },
-    )
-    const { api, comment, cwd, kubectl, shell } = homelab
-
-    /** Commits files on top of the default branch, and pushes them to a branch. `null` deletes a file. */
-    async function push(branch: string, files: Readonly<Record<string, string | null>>, script = ''): Promise<string> {
-      await shell('git fetch -q origin && git checkout -q --detach origin/main')
-      for (const [path, content] of Object.entries(files)) {
-        mkdirSync(dirname(join(cwd, path)), { recursive: true })
-        if (content === null) rmSync(join(cwd, path))
-        else writeFileSync(join(cwd, path), content)
-      }
-      await shell(
-        `${script}\ngit add -A clusters charts && git commit -qm ${branch} && git push -q origin HEAD:refs/heads/${branch}`,
-      )
-      return (await shell('git rev-parse HEAD')).trim()
-    }
+    await using homelab = await openRolloutStory({ kubernetes: ['1.36.3'] })
+    const { api, comments, expectStatus, kubectl, mergeCommit, notifications, push, result, shell, statusOf } = homelab
     const merge = async (name: string, options: Parameters<typeof app>[1]): Promise<number> => {
       await push(name, { [`${APPS}/${name}.yaml`]: app(name, options) })
       return homelab.merge(name, /home/)
     }
-    const result = async (pull: number, pattern: RegExp): Promise<string> => {
-      const body = await comment(pull, pattern, RESULT_MS)
-      console.log(`#${pull}: ${body.split('<details>')[0]}`)
-      return body
-    }
-    const statusOf = async (commit: string) =>
-      (
-        await api<{ statuses: { context: string; status: string; description: string }[] | null }>(
-          'GET',
-          `${REPOSITORY}/commits/${commit}/status`,
-        )
-      ).statuses?.find(({ context }) => context.includes('home'))
-    const expectStatus = (commit: string, status: string) =>
-      vi.waitFor(async () => expect(await statusOf(commit)).toMatchObject({ status }), { ...WAIT, timeout: RESULT_MS })
-    const mergeCommit = async (pull: number) =>
-      (await api<{ merge_commit_sha: string }>('GET', `${REPOSITORY}/pulls/${pull}`)).merge_commit_sha
     const runs = (name: string, tag: string) =>
       vi.waitFor(async () => {
         expect(await kubectl(`get deployment ${name} -o wide`)).toContain(tag)
@@ -93,8 +41,6 @@ test(
     const list = (...more: readonly string[]) => ({
       [`${APPS}/kustomization.yaml`]: `resources: [${[...NAMES, 'greeter', ...more].map((name) => `${name}.yaml`).join(', ')}]\n`,
     })
-    const HEALTHY = /✔ \*\*Rolled out to `home`\*\*/
-    const FAILED = /### `home`: the rollout failed/
 
     await kubectl(`-n flux-system create secret generic planted --from-literal=PLANTED=${PLANTED}`)
     const files = Object.fromEntries(NAMES.map((name) => [`${APPS}/${name}.yaml`, app(name)]))
@@ -168,8 +114,6 @@ test(
     await expect(shell('slipway sync home')).rejects.toThrow(/✖ home is not synced[^]*default\/(crash|greeter)/)
     expect(await shell('slipway status home || true')).toContain('! HelmRelease default/greeter: UpgradeFailed')
 
-    const comments = async (pull: number) =>
-      (await api<{ body: string }[]>('GET', `${REPOSITORY}/issues/${pull}/comments`)).map(({ body }) => body)
     for (const pull of [good, first, third, revert])
       expect((await comments(pull)).join()).not.toMatch(/the rollout (failed|is blocked)/)
     const failures = [immutable, crd, second, image, crash, helm]
