@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { Problem } from '../../src/core/base/problem.ts'
 import { isRecord } from '../../src/core/base/records.ts'
 import type { BackupBucket } from '../../src/core/spec/cluster-spec.ts'
@@ -8,6 +7,7 @@ import { bucketAddress } from '../../src/core/model/runner-policy.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { BackupRecord } from '../state/backup-record.ts'
 import { copyToDirectory } from './copy-to-directory.ts'
+import { isPresent } from '../state/presence.ts'
 
 /** The location and fields of the bucket's Secret, the same that K3s uses for its own snapshots. */
 const NAMESPACE = 'kube-system'
@@ -84,7 +84,7 @@ export async function copyBackups(
     const { file, bytes, sha256, cluster } = record
     const path = lan.backups.path(record)
     // A newer backup may have pruned it in the meantime.
-    if (!existsSync(path)) continue
+    if (!isPresent(path)) continue
     const object = new URL(`${where}/${encodeURIComponent(cluster)}/${encodeURIComponent(file)}`)
     await lan.buckets.put(object, { path, bytes, sha256 }, key, signal)
     lan.backups.markCopied(record, where)

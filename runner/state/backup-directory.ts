@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { createReadStream, readFileSync, statSync } from 'node:fs'
 import { mkdir, open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Problem } from '../../src/core/base/problem.ts'
@@ -8,6 +8,7 @@ import type { Keystore } from './keystore.ts'
 import { clusterDirectory } from './file-keys.ts'
 import { BackupRecord } from './backup-record.ts'
 import { isDetached } from './detachment.ts'
+import { isPresent, namesIn } from './presence.ts'
 
 /** etcd's recommended maximum database size is 8 GiB. Larger snapshots are rejected. */
 export const MAX_SNAPSHOT_BYTES = 8 * 2 ** 30 - 1
@@ -60,7 +61,7 @@ export interface BackupDirectory {
 export function fileBackups(keys: Keystore, repository: string, cluster: string): BackupDirectory {
   const home = clusterDirectory(repository, cluster)
   const directory = keys.path(`${home}/backups`)
-  const names = (): readonly string[] => (existsSync(directory) ? readdirSync(directory) : [])
+  const names = (): readonly string[] => namesIn(directory)
   const list = (now = Number.POSITIVE_INFINITY): readonly BackupRecord[] => {
     const isAhead = ({ takenAt }: BackupRecord): number => (Date.parse(takenAt) > now ? 1 : 0)
     return names()
@@ -108,7 +109,7 @@ export function fileBackups(keys: Keystore, repository: string, cluster: string)
     },
     markCopied(record, where) {
       // Another process may have pruned it during the upload.
-      if (!existsSync(join(directory, recordName(record)))) return
+      if (!isPresent(join(directory, recordName(record)))) return
       keys.write(`${home}/backups/${recordName(record)}`, `${JSON.stringify({ ...record, copiedTo: where })}\n`)
     },
     async prune(keep, taken) {
@@ -201,10 +202,6 @@ export function fileStream(path: string): AsyncIterable<Uint8Array> {
 
 function recordName({ file }: Pick<BackupRecord, 'file'>): string {
   return file.replace(/\.tar\.age$/, '.json')
-}
-
-function namesIn(directory: string): readonly string[] {
-  return existsSync(directory) ? readdirSync(directory) : []
 }
 
 async function assertFreeSpace(directory: string, bytes: number): Promise<void> {

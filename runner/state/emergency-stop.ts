@@ -1,6 +1,6 @@
-import { existsSync } from 'node:fs'
 import { Problem } from '../../src/core/base/problem.ts'
 import type { Keystore } from './keystore.ts'
+import { mayBePresent } from './presence.ts'
 
 /** A file of this name in the state directory stops the runner before its next step, whatever the app requests. */
 const STOP_FILE = 'stop'
@@ -9,7 +9,7 @@ const POLL_INTERVAL_MS = 1_000
 /** The problem to report if the stop file exists. */
 export function emergencyStop(keys: Keystore): Problem | undefined {
   const file = keys.path(STOP_FILE)
-  if (!existsSync(file)) return undefined
+  if (!mayBePresent(file)) return undefined
   return new Problem({
     code: 'runner.emergency-stop',
     what: `the stop file ${file} exists`,

@@ -19,6 +19,7 @@ import { Problem } from '../../src/core/base/problem.ts'
 import type { KeyType } from '../../src/core/spec/key-type.ts'
 import type { SshKeyPair } from '../../src/secrets/ssh-key.ts'
 import { newSshKeyOfType, readAnySshKey } from '../../src/secrets/ssh-key-of-type.ts'
+import { isPresent } from './presence.ts'
 
 /**
  * Stores the runner's secrets as files owned by its user: directories 0700, files 0600, written atomically. Only public
@@ -92,9 +93,8 @@ export function fileKeystore(directory: string): Keystore {
     }
     return staged
   }
-  // Not existsSync, which is also false without permission: a cluster would then seem to have no kubeconfig or keys.
   const read = (name: string): string | undefined =>
-    statSync(path(name), { throwIfNoEntry: false }) && readFileSync(path(name), 'utf8')
+    isPresent(path(name)) ? readFileSync(path(name), 'utf8') : undefined
   return {
     directory,
     path,

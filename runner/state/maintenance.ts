@@ -1,9 +1,9 @@
 // A cluster is in maintenance while its record exists. Like the locks, records go by the cluster's name alone, so that
 // the pause also holds for a cluster that was applied before the runner was enrolled.
-import { existsSync, readdirSync } from 'node:fs'
 import * as z from 'zod'
 import { maintenanceProblem } from '../../src/core/model/maintenance.ts'
 import type { Keystore } from './keystore.ts'
+import { mayBePresent, namesIn } from './presence.ts'
 import { readStateDocument } from './state-document.ts'
 
 const DIRECTORY = 'maintenance'
@@ -43,12 +43,11 @@ export function forgetMaintenance(keys: Keystore, cluster: string): void {
 
 /** An unreadable record counts too. */
 export function isInMaintenance(keys: Keystore, cluster: string): boolean {
-  return existsSync(keys.path(fileOf(cluster)))
+  return mayBePresent(keys.path(fileOf(cluster)))
 }
 
 export function clustersInMaintenance(keys: Keystore): readonly string[] {
-  const directory = keys.path(DIRECTORY)
-  const files = existsSync(directory) ? readdirSync(directory) : []
+  const files = namesIn(keys.path(DIRECTORY))
   return files.flatMap((file) => /^([a-z0-9-]+)\.json$/.exec(file)?.[1] ?? []).sort()
 }
 

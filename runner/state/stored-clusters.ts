@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { readIdentity } from './identity.ts'
 import { IMPORT_RECORD } from './import-record.ts'
 import type { Keystore } from './keystore.ts'
@@ -7,6 +6,7 @@ import { repositoryPath } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/base/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { ageRecipient } from '../../src/secrets/age.ts'
+import { isPresent } from './presence.ts'
 
 export { LOCAL_REPOSITORY }
 
@@ -66,6 +66,6 @@ export async function storedRecipient(keys: Keystore, spec: Owner): Promise<stri
 
 export function hasCredentials(keys: Keystore, repository: string, cluster: string): boolean {
   return ['kubeconfig', IMPORT_RECORD].some((file) =>
-    existsSync(keys.path(`${clusterDirectory(repository, cluster)}/${file}`)),
+    isPresent(keys.path(`${clusterDirectory(repository, cluster)}/${file}`)),
   )
 }

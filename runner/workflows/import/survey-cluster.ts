@@ -30,11 +30,19 @@ export async function surveyCluster(
   try {
     const version = await kube.version()
     const engines = await enginesIn(kube)
+    const forbidden: string[] = []
+    /** For details that an import can do without. */
+    const listIfAllowed = (apiVersion: string, kind: string): Promise<readonly KubeObject[]> =>
+      kube.list(apiVersion, kind).catch((error: unknown) => {
+        if (!(error instanceof Problem && error.code === 'kube.forbidden')) throw error
+        forbidden.push(kind)
+        return []
+      })
     const [nodes, classes, daemonSets, deployments, ...syncs] = await Promise.all([
       kube.list('v1', 'Node'),
-      listIfAllowed(kube, 'storage.k8s.io/v1', 'StorageClass'),
-      listIfAllowed(kube, 'apps/v1', 'DaemonSet'),
-      listIfAllowed(kube, 'apps/v1', 'Deployment'),
+      listIfAllowed('storage.k8s.io/v1', 'StorageClass'),
+      listIfAllowed('apps/v1', 'DaemonSet'),
+      listIfAllowed('apps/v1', 'Deployment'),
       ...engines.map((engine) => SYNCS[engine](kube)),
     ])
     const survey = {
@@ -51,6 +59,7 @@ export async function surveyCluster(
         reclaimPolicy: textAt(object, 'reclaimPolicy') || 'Delete',
         isDefault: textAt(object, 'metadata', 'annotations', 'storageclass.kubernetes.io/is-default-class') === 'true',
       })),
+      forbidden: forbidden.toSorted(),
       engines,
       syncs: syncs.flat(),
       ...controllerSettings(deployments),
@@ -81,16 +90,6 @@ async function listServed(
   for (const version of versions)
     if (await kube.serves(`${group}/${version}`, kind)) return kube.list(`${group}/${version}`, kind)
   return []
-}
-
-/** For details that an import can do without. */
-async function listIfAllowed(kube: KubeReader, apiVersion: string, kind: string): Promise<readonly KubeObject[]> {
-  try {
-    return await kube.list(apiVersion, kind)
-  } catch (error) {
-    if (error instanceof Problem && error.code === 'kube.forbidden') return []
-    throw error
-  }
 }
 
 /** By the name of the DaemonSet. Canal comes before the two that it is made of. */

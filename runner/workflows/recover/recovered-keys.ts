@@ -1,9 +1,10 @@
-import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { sha256Hex } from '../../../src/core/base/canonical.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { BackupContents } from '../../lan/backup.ts'
 import { clusterDirectory } from '../../state/file-keys.ts'
 import { fileKeystore, type Keystore } from '../../state/keystore.ts'
+import { isPresent, namesIn } from '../../state/presence.ts'
 
 const SITE_KEY = 'site/key'
 
@@ -41,13 +42,12 @@ export function loginKeys(keys: Keystore, cluster: string, contents: BackupConte
 }
 
 function managesOtherCluster(keys: Keystore, cluster: string): boolean {
-  const namesIn = (name: string): readonly string[] => (existsSync(keys.path(name)) ? readdirSync(keys.path(name)) : [])
-  return namesIn('clusters').some((repository) =>
-    namesIn(`clusters/${repository}`).some(
+  return namesIn(keys.path('clusters')).some((repository) =>
+    namesIn(keys.path(`clusters/${repository}`)).some(
       (other) =>
         other !== cluster &&
         ['kubeconfig', 'host-keys'].some((name) =>
-          existsSync(keys.path(`${clusterDirectory(repository, other)}/${name}`)),
+          isPresent(keys.path(`${clusterDirectory(repository, other)}/${name}`)),
         ),
     ),
   )

@@ -13,6 +13,8 @@ export interface ClusterSurvey {
     readonly reclaimPolicy: string
     readonly isDefault: boolean
   }[]
+  /** The kinds that the kubeconfig may not list. What the survey takes from them is unknown, not absent. */
+  readonly forbidden?: readonly string[]
   /** The installed engines, whether or not they sync anything. */
   readonly engines: readonly EngineName[]
   readonly syncs: readonly Sync[]

@@ -338,7 +338,8 @@ test("does without workloads and storage classes, but not without the engine's o
   kube.forbidden = ['Kustomization']
   expect(await place.json()).toMatchObject(refused('kube.forbidden'))
   kube.forbidden = ['DaemonSet', 'Deployment', 'StorageClass']
-  expect(await place.json()).toMatchObject({ cluster: 'home', unsupported: [] })
+  const recommendations = expect.arrayContaining([expect.stringContaining('DaemonSet, Deployment, StorageClass')])
+  expect(await place.json()).toMatchObject({ cluster: 'home', unsupported: [], recommendations })
 })
 
 describe('after the import', () => {

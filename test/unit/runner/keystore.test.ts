@@ -4,6 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
+import { emergencyStop } from '../../../runner/state/emergency-stop.ts'
+import { clustersInMaintenance, isInMaintenance } from '../../../runner/state/maintenance.ts'
+import { fileBackups } from '../../../runner/state/backup-directory.ts'
+import { hasCredentials } from '../../../runner/state/stored-clusters.ts'
 
 const { writeSync } = fs
 /** The free space on the disk, in bytes. */
@@ -53,4 +57,14 @@ test('does not report a file as missing if its directory cannot be read', () => 
   // Permissions would not stop root.
   symlinkSync('clusters', join(folder, 'clusters'))
   expect(() => keys.read('clusters/kubeconfig')).toThrow('ELOOP')
+  expect(() => hasCredentials(keys, 'lab', 'home')).toThrow('ELOOP')
+  expect(() => fileBackups(keys, 'lab', 'home').list()).toThrow('ELOOP')
+})
+
+test('takes a stop file or a pause that cannot be looked up for present', () => {
+  const keys = fileKeystore(folder)
+  for (const name of ['stop', 'maintenance']) symlinkSync(name, join(folder, name))
+  expect(emergencyStop(keys)?.code).toBe('runner.emergency-stop')
+  expect(isInMaintenance(keys, 'home')).toBe(true)
+  expect(() => clustersInMaintenance(keys)).toThrow('ELOOP')
 })

@@ -20,7 +20,7 @@ export function observedRows({ server, survey, root, recipients }: Imported): re
     ['CA', survey.caFingerprint],
     ['Nodes', list(survey.nodes.map(({ name }) => name))],
     ['CNI', survey.cni ?? 'unknown'],
-    ['Storage classes', list(classes)],
+    ['Storage classes', list(classes, survey.forbidden?.includes('StorageClass') ? 'unknown' : undefined)],
     ...gitops,
     ...(root?.decryptionSecret === undefined ? [] : [['Decryption Secret', root.decryptionSecret] as const]),
     ['SOPS recipients', list(recipients)],
@@ -34,7 +34,13 @@ export function recommendations({ cluster, survey, earlier }: Imported): readonl
     .filter(({ reclaimPolicy }) => reclaimPolicy === 'Delete')
     .map(({ name }) => name)
   const risk = deleting.length === 0 ? '' : ` Deleting a claim of ${deleting.join(' or ')} deletes its data at once.`
+  const { forbidden = [] } = survey
   return [
+    ...(forbidden.length === 0
+      ? []
+      : [
+          `The kubeconfig may not list ${forbidden.join(', ')}, so the import could not check those objects. Allow \`list\` on them and import again.`,
+        ]),
     ...(earlier?.storage === undefined
       ? [
           `Retained volumes are off.${risk} To keep the data for a week, apply the import, then set \`storage: { retainDeleted: 7d }\` in ${file}.`,
