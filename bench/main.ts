@@ -20,6 +20,7 @@ const BENCHMARKS = {
   events: async () => (await import('./events.ts')).benchEvents(),
   rollouts: async () => (await import('./rollouts.ts')).benchRollouts(),
   previews: async () => (await import('./previews.ts')).benchPreviews(),
+  diff: async () => (await import('./diff.ts')).benchDiff(),
   worker: async () => (await import('./worker-memory.ts')).benchWorkerMemory(),
   memory: async () => (await import('./memory.ts')).benchMemory(),
 }

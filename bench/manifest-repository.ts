@@ -5,7 +5,7 @@ import { AUTHOR, type ForgeKind, REPOSITORY, startForge } from './app-on-forge.t
 import { clusterText } from './cluster-text.ts'
 
 const SPEC = 'clusters/home/cluster.yaml'
-const APPS = 'clusters/home/apps'
+export const APPS = 'clusters/home/apps'
 const APPS_PER_GROUP = 20
 
 /** The file that holds the Deployment of an app, with its text for this image tag. */
@@ -32,7 +32,7 @@ export async function startForgeWithManifests(
  * A repository with one cluster and this many manifests. Each app has four of them and a kustomization that sets its
  * namespace, and twenty apps form a group.
  */
-function manifestRepository(manifests: number): Record<string, string> {
+export function manifestRepository(manifests: number): Record<string, string> {
   const files: Record<string, string> = { 'README.md': '# lab\n', [SPEC]: clusterText(3) }
   const apps = Array.from({ length: manifests / 4 }, (_, index) => index)
   for (const index of apps) {
