@@ -36,7 +36,7 @@ const LAYERS = {
     packages: ['node', 'hono', '@hono/node-server', 'zod', 'undici'],
   },
   'src/cli': {
-    imports: ['src', 'templates', ...RENDERERS, 'runner/index.ts', 'package.json'],
+    imports: ['src', 'templates', ...RENDERERS, 'runner/index.ts', 'runner/preview.ts', 'package.json'],
     packages: [
       'node',
       'commander',
@@ -113,7 +113,7 @@ const APP_LAYERS = [
 
 /** The directories of `runner`, from the top. */
 const RUNNER_LAYERS = [
-  ['index.ts'],
+  ['index.ts', 'preview.ts'],
   ['agent'],
   ['workflows'],
   ['distributions', 'providers'],

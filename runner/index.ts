@@ -1,5 +1,5 @@
 /**
- * The runner's interface for the CLI, which imports no other runner module. It loads the SSH and Kubernetes clients, so
+ * The runner's interface for the CLI, which imports only this and `preview.ts`. It loads the SSH and Kubernetes clients, so
  * commands that do not always need it import it dynamically.
  */
 export { mirrorWarnings } from './workflows/policy/mirror-policy.ts'
@@ -41,7 +41,6 @@ export {
   withLan,
 } from './workflows/lan-session.ts'
 export { logIn } from './workflows/log-in.ts'
-export { previewWorkingCopy } from './workflows/preview-objects.ts'
 export { rebootNode, type RebootResult } from './workflows/reboot-node.ts'
 export { recoverCluster, type RecoveryProposal } from './workflows/recover/recover-cluster.ts'
 export { restoreBackup, type RestoreProposal } from './workflows/restore/restore-backup.ts'

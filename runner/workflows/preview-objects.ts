@@ -29,13 +29,10 @@ import { type ChartFiles, renderChange, type RenderContext } from '../clients/ch
 import type { Rejection } from '../clients/charts/template.ts'
 import { createDialer } from '../clients/dial.ts'
 import { systemClock } from '../clients/system-clock.ts'
-import { dryRunObjects } from '../cluster/dry-run.ts'
 import type { RunnerConfig } from '../config.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import { fileKeystore, type Keystore } from '../state/keystore.ts'
 import { repositoryOfCluster } from '../state/stored-clusters.ts'
-import { noRegistration } from './lan-session.ts'
-import { openLan } from './open-lan.ts'
 import { siteProblems } from './policy/policy.ts'
 
 export interface ObjectsRequest {
@@ -44,6 +41,8 @@ export interface ObjectsRequest {
   readonly change: RepositoryChange
   /** The default branch, if `change` starts from another commit, which may itself be unmerged. */
   readonly defaultBranch?: RepositoryChange['before'] | undefined
+  /** The cache of a review of the same change, in place of this process's own. */
+  readonly cache?: ManifestCache | undefined
   /** The same files as bytes, for charts in the repository. */
   readonly chartFiles: Readonly<Record<'before' | 'after', ChartFiles>>
   readonly charts: boolean
@@ -99,7 +98,7 @@ export async function previewObjects(
   site: ObjectsSite,
   signal: AbortSignal,
 ): Promise<PreviewedChange> {
-  const scope = await previewScope(request.change, request.cluster, new ReviewParser(MANIFESTS))
+  const scope = await previewScope(request.change, request.cluster, new ReviewParser(request.cache ?? MANIFESTS))
   const spec = await currentSpec(request)
   const isRendered = scope !== undefined && request.charts && scope.releases.length > 0
   const compared = isRendered ? await renderReleases(scope, spec, request, site, signal) : []
@@ -129,7 +128,7 @@ async function currentHosts(scope: PreviewScope, request: ObjectsRequest): Promi
   const { change, cluster, defaultBranch } = request
   if (defaultBranch === undefined) return scope.chartHosts
   const unchanged = { ...change, before: defaultBranch, after: defaultBranch }
-  return (await previewScope(unchanged, cluster, new ReviewParser(MANIFESTS)))?.chartHosts ?? []
+  return (await previewScope(unchanged, cluster, new ReviewParser(request.cache ?? MANIFESTS)))?.chartHosts ?? []
 }
 
 const repositoryIn = ({ enrolled, keys }: SiteRunner, spec: ClusterSpec): string =>
@@ -229,6 +228,12 @@ async function dryRun(
   if (spec === undefined) return { noDryRun: 'spec' }
   if (runner === undefined || siteProblems(spec, runner.enrolled?.fullName, runner.config).length > 0)
     return { noDryRun: 'denied' }
+  // Loaded here, so that rendering alone needs neither the SSH nor the Kubernetes client.
+  const [{ openLan }, { noRegistration }, { dryRunObjects }] = await Promise.all([
+    import('./open-lan.ts'),
+    import('./lan-session.ts'),
+    import('../cluster/dry-run.ts'),
+  ])
   try {
     const input = { repository: repositoryIn(runner, spec), spec, fence: 0, registerDeployKey: noRegistration }
     await using lan = await openLan(runner.config, runner.keys, input)

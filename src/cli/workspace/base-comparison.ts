@@ -1,5 +1,6 @@
 import { blueprint, changesBundle } from '../../blueprint/blueprint.ts'
 import type { ManifestReview } from '../../core/gitops/manifest-review.ts'
+import type { ManifestCache } from '../../review/resolver/cache.ts'
 import type { RepositoryFiles } from '../../review/resolver/model.ts'
 import { rootAccessChanges } from '../../core/policy/root-access.ts'
 import { type MaintenanceChange, maintenanceChange } from '../../core/report/spec-changes.ts'
@@ -26,6 +27,8 @@ export interface BaseComparison {
   readonly commit: string
   readonly change: RepositoryChange
   readonly manifests: readonly ManifestReview[]
+  /** What that review has parsed and resolved. */
+  readonly cache: ManifestCache
   /** Changed mirrors, keys and packages, by cluster. */
   readonly rootChanges: ReadonlyMap<string, readonly string[]>
   /** The clusters whose spec renders another bundle than before. */
@@ -75,13 +78,14 @@ export async function compareWithBase(
         : await committedFiles(workspace, commit)
     // Loaded here, so that commands without a base start quickly.
     const { reviewManifests } = await import('../../review/review-manifests.ts')
+    const cache = new (await import('../../review/resolver/cache.ts')).ManifestCache()
     const change = { before: old, after, repository }
-    const manifests = await reviewManifests(change)
+    const manifests = await reviewManifests(change, cache)
     const bundleDiff = (name: string): readonly BundleDiff[] => {
       const [was, is] = [previous.get(name), clusters.find(({ cluster }) => cluster === name)?.spec]
       return was && is && changedBundles.includes(name) ? diffBundles(blueprint(was).bundle, blueprint(is).bundle) : []
     }
-    return { name, commit: mergeBase, change, rootChanges, changedBundles, maintenance, manifests, bundleDiff }
+    return { name, commit: mergeBase, change, rootChanges, changedBundles, maintenance, manifests, cache, bundleDiff }
   }
   return undefined
 }
@@ -97,6 +101,7 @@ export async function defaultBranchTip({ copy }: Workspace): Promise<string | un
 export async function committedFiles({ copy }: Workspace, commit: string): Promise<RepositoryFiles> {
   const forge = localForge(copy)
   return {
+    commit,
     files: await forge.listFiles(LOCAL, commit, ''),
     links: await forge.listLinks(LOCAL, commit),
     async read(paths) {

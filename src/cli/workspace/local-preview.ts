@@ -33,12 +33,13 @@ const UNKNOWN_BRANCH =
 /** Renders a cluster's changed releases and dry-runs its changed objects on this machine, as a runner would. */
 export async function previewLocally(context: PreviewContext, review: ManifestReview): Promise<LocalPreview> {
   const { workspace, base, config, render, signal } = context
-  const { change, commit } = base
-  const { previewWorkingCopy } = await import('../../../runner/index.ts')
+  const { change, commit, cache } = base
+  const { previewWorkingCopy } = await import('../../../runner/preview.ts')
   const tip = await defaultBranchTip(workspace)
   const request = {
     cluster: review.cluster,
     change,
+    cache,
     defaultBranch: tip === commit ? undefined : tip === undefined ? NO_FILES : await committedFiles(workspace, tip),
     chartFiles: {
       before: chartFiles(workspace, change.before, commit),

@@ -1,4 +1,4 @@
-// Limits on untrusted YAML and JSON. They are checked on the token stream, before any tree is built, because the YAML
+// Limits on untrusted YAML and JSON. They are checked on the token stream, before a document is built, because the YAML
 // library needs about 1 KB and 10 µs per token in the worst case.
 import { CST, Lexer, Parser } from 'yaml'
 import type { FileProblem } from './problem.ts'
@@ -26,26 +26,44 @@ export interface ExceededLimit {
 }
 
 /** The first limit that a YAML or JSON text exceeds. Takes linear time and stops at the limit. */
-export function exceededLimit(text: string, maxBytes = MAX_INPUT_BYTES): ExceededLimit | undefined {
-  if (text.length > maxBytes || new TextEncoder().encode(text).length > maxBytes)
-    return { limit: 'size', offset: 0, what: `the file is larger than ${maxBytes / 1024} KiB`, remedy: SPLIT }
+export function exceededLimit(text: string, maxBytes?: number): ExceededLimit | undefined {
+  const scanned = scanYaml(text, maxBytes, () => undefined)
+  return 'exceeded' in scanned ? scanned.exceeded : undefined
+}
+
+/**
+ * Checks the limits, and passes on the syntax tree of each document that is within them, so that a text is read only once.
+ * @returns Without an exceeded limit, what {@link countTokens} would.
+ */
+export function scanYaml(
+  text: string,
+  maxBytes: number | undefined,
+  onSyntax: (token: CST.Token) => void,
+): { readonly tokens: number } | { readonly exceeded: ExceededLimit } {
+  const bytes = maxBytes ?? MAX_INPUT_BYTES
+  // A UTF-16 code unit takes at most three bytes.
+  if (text.length > bytes || (3 * text.length > bytes && new TextEncoder().encode(text).length > bytes))
+    return { exceeded: { limit: 'size', offset: 0, what: `the file is larger than ${bytes / 1024} KiB`, remedy: SPLIT } }
   const parser = new Parser()
-  let tokens = 0
-  let countedFrom = 0
+  let [total, tokens, countedFrom] = [0, 0, 0]
   for (const lexeme of new Lexer().lex(text)) {
     if (parser.offset - countedFrom > MAX_INPUT_BYTES) [tokens, countedFrom] = [0, parser.offset]
-    tokens += weightOf(lexeme)
+    const weight = weightOf(lexeme)
+    tokens += weight
+    total += weight
     if (tokens > MAX_TOKENS) {
       const what = `the file has more than ${formatCount(MAX_TOKENS)} YAML tokens${text.length > MAX_INPUT_BYTES ? ' in one MiB' : ''}`
-      return { limit: 'tokens', offset: parser.offset, what, remedy: SPLIT }
+      return { exceeded: { limit: 'tokens', offset: parser.offset, what, remedy: SPLIT } }
     }
-    Array.from(parser.next(lexeme))
+    for (const token of parser.next(lexeme)) onSyntax(token)
     if (parser.stack.length > MAX_NESTING + STACK_OVERHEAD) {
       const what = `the file is nested more than ${MAX_NESTING} levels deep`
-      return { limit: 'nesting', offset: parser.offset, what, remedy: 'Reduce the nesting, and close every { and [.' }
+      const remedy = 'Reduce the nesting, and close every { and [.'
+      return { exceeded: { limit: 'nesting', offset: parser.offset, what, remedy } }
     }
   }
-  return undefined
+  for (const token of parser.end()) onSyntax(token)
+  return { tokens: Math.min(total, MAX_TOKENS) }
 }
 
 const SPLIT = 'Split it into smaller files.'

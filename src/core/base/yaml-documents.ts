@@ -1,18 +1,18 @@
 import {
+  Composer,
   type Document,
   type DocumentOptions,
   isAlias,
   isCollection,
+  isMap,
   isNode,
   isPair,
   isScalar,
   parse,
-  parseAllDocuments,
   type SchemaOptions,
-  visit,
   YAMLParseError,
 } from 'yaml'
-import { type ExceededLimit, exceededLimit, formatCount, withoutStackTraces } from './input-limits.ts'
+import { type ExceededLimit, formatCount, scanYaml, withoutStackTraces } from './input-limits.ts'
 
 /** What aliases and merge keys may add to one file. This stops alias bombs ("billion laughs"). */
 const MAX_ALIASED_VALUES = 200_000
@@ -26,7 +26,7 @@ export function yamlDocuments(text: string): readonly Document.Parsed[] {
   const read = boundedDocuments(text)
   if ('documents' in read) return read.documents
   const { offset, what } = read.exceeded
-  const refused = parseDocuments('---', YAML_1_2)
+  const refused = yamlDocuments('---')
   for (const { errors } of refused) errors.push(new YAMLParseError([offset, offset], 'RESOURCE_EXHAUSTION', what))
   return refused
 }
@@ -35,34 +35,34 @@ export function yamlDocuments(text: string): readonly Document.Parsed[] {
 type Dialect = Pick<DocumentOptions & SchemaOptions, 'version' | 'schema' | 'merge'>
 const YAML_1_2: Dialect = { version: '1.2', schema: 'core', merge: false }
 
+type BoundedDocuments =
+  | { readonly documents: readonly Document.Parsed[]; readonly tokens: number }
+  | { readonly exceeded: ExceededLimit }
+
 /** Parses untrusted YAML or JSON within the limits on size, tokens, nesting and alias expansion. */
 export function boundedDocuments(
   text: string,
   maxBytes?: number,
   dialect = YAML_1_2,
-): { readonly documents: readonly Document.Parsed[] } | { readonly exceeded: ExceededLimit } {
-  const exceeded = exceededLimit(text, maxBytes)
-  if (exceeded !== undefined) return { exceeded }
-  const documents = parseDocuments(text, dialect)
-  const offset = text.includes('*') ? excessiveAlias(documents) : undefined
-  if (offset === undefined) return { documents }
+): BoundedDocuments {
+  const read = withoutStackTraces(() => parseDocuments(text, maxBytes, dialect))
+  if ('exceeded' in read) return read
+  const offset = text.includes('*') ? excessiveAlias(read.documents) : undefined
+  if (offset === undefined) return read
   const what = `aliases expand to more than ${formatCount(MAX_ALIASED_VALUES)} values or ${MAX_ALIASED_CHARACTERS / 1024 / 1024} MiB`
   const remedy = 'Use fewer aliases, and check for an alias that refers to itself.'
   return { exceeded: { limit: 'aliases', offset, what, remedy } }
 }
 
 /** Duplicate keys are detected here, because the library's own check takes a minute for a mapping with 60,000 keys. */
-function parseDocuments(text: string, dialect: Dialect): readonly Document.Parsed[] {
-  return withoutStackTraces(() => {
-    const documents: readonly Document.Parsed[] = parseAllDocuments(text, {
-      ...dialect,
-      uniqueKeys: false,
-      prettyErrors: false,
-      logLevel: 'silent',
-    })
-    for (const document of documents) if (document.errors.length === 0) document.errors = duplicateKeys(document)
-    return documents
-  })
+function parseDocuments(text: string, maxBytes: number | undefined, dialect: Dialect): BoundedDocuments {
+  const composer = new Composer({ ...dialect, uniqueKeys: false, prettyErrors: false, logLevel: 'silent' })
+  const documents: Document.Parsed[] = []
+  const scanned = scanYaml(text, maxBytes, (token) => documents.push(...composer.next(token)))
+  if ('exceeded' in scanned) return scanned
+  documents.push(...composer.end())
+  for (const document of documents) if (document.errors.length === 0) document.errors = duplicateKeys(document)
+  return { documents, tokens: scanned.tokens }
 }
 
 interface Size {
@@ -112,16 +112,19 @@ export function tryYaml(text: string): unknown {
 
 function duplicateKeys(document: Document.Parsed): YAMLParseError[] {
   const errors: YAMLParseError[] = []
-  visit(document, {
-    Map(_, { items }) {
-      const seen = new Set<unknown>()
-      for (const { key } of items) {
-        if (!isScalar(key)) continue
-        const [start = 0, end = start] = key.range ?? []
-        if (seen.has(key.value)) errors.push(new YAMLParseError([start, end], 'DUPLICATE_KEY', 'duplicate key'))
-        seen.add(key.value)
-      }
-    },
-  })
+  // The library's `visit` copies the path for every node.
+  const check = (node: unknown): void => {
+    if (isPair(node)) [node.key, node.value].forEach(check)
+    if (!isCollection(node)) return
+    const seen = new Set<unknown>()
+    for (const { key } of isMap(node) ? node.items : []) {
+      if (!isScalar(key)) continue
+      const [start = 0, end = start] = key.range ?? []
+      if (seen.has(key.value)) errors.push(new YAMLParseError([start, end], 'DUPLICATE_KEY', 'duplicate key'))
+      seen.add(key.value)
+    }
+    node.items.forEach(check)
+  }
+  check(document.contents)
   return errors.sort((a, b) => a.pos[0] - b.pos[0])
 }

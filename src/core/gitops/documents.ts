@@ -29,6 +29,8 @@ export interface ParsedFile {
   /** The size of the documents with their aliases expanded: roughly how many values, and their length as JSON. */
   readonly values: number
   readonly characters: number
+  /** The YAML tokens of the text. Absent if it is oversized. */
+  readonly tokens?: number | undefined
 }
 
 export const OVERSIZED: ParsedFile = { documents: [], invalidLine: 1, oversized: true, values: 0, characters: 0 }
@@ -45,7 +47,7 @@ export function parseManifest(text: string): ParsedFile {
   if (parsed.invalidLine === undefined || parsed.oversized) return parsed
   const strict = toStrictYaml(text)
   const repaired = strict === text ? parsed : parseStrictly(strict)
-  return repaired.oversized ? { ...parsed, isMalformed: undefined } : repaired
+  return repaired.oversized ? { ...parsed, isMalformed: undefined } : { ...repaired, tokens: parsed.tokens }
 }
 
 /** The parser's other errors include some for text that Go's libraries accept. */
@@ -122,6 +124,7 @@ function parseStrictly(text: string): ParsedFile {
     ...(isMalformed && { isMalformed }),
     values,
     characters: json.length,
+    tokens: read.tokens,
   }
 }
 

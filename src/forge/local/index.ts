@@ -4,7 +4,7 @@ import { changedPaths } from '../changed-paths.ts'
 import { type BlobContent, fileReader, type FileSource, isBinary } from '../file-reader.ts'
 import { readBlobs } from './blobs.ts'
 import { gitLine } from './git.ts'
-import { filesAtCommit, type WorkingCopy, linksAtCommit } from './working-copy.ts'
+import { type FileAtCommit, filesAtCommit, type WorkingCopy, linksAtCommit } from './working-copy.ts'
 
 /** The one repository of a working copy. */
 export const LOCAL: RepoRef = { forge: 'local', id: 'local' }
@@ -15,6 +15,7 @@ export const LOCAL: RepoRef = { forge: 'local', id: 'local' }
  */
 export function localForge(copy: WorkingCopy): ForgeReader {
   const { root } = copy
+  const listings: Listings = new Map()
   const info = async (): Promise<RepoInfo> => {
     const { origin, repository } = copy
     if (origin === undefined || repository === undefined) throw noOrigin(root, copy)
@@ -42,14 +43,18 @@ export function localForge(copy: WorkingCopy): ForgeReader {
         (head) => head ?? gitLine(root, 'rev-parse', '--verify', '--quiet', `refs/remotes/origin/${branch}^{commit}`),
       ),
     listLinks: (_repo, commit) => linksAtCommit(root, commitId(commit)),
-    listFiles: (_repo, commit, prefix) => blobsAtCommit(root, commitId(commit), prefix),
+    async listFiles(_repo, commit, prefix) {
+      const files = await filesAtCommit(root, commitId(commit), [prefix])
+      if (prefix === '') listings.set(commit, files)
+      return blobsOf(files)
+    },
     // The CLI is not bound by a server's memory.
-    ...fileReader(localFiles(root), Infinity),
+    ...fileReader(localFiles(root, listings), Infinity),
     mergeBase: (_repo, a, b) => gitLine(root, 'merge-base', commitId(a), commitId(b)),
     async changedFiles(_repo, base, head) {
       const mergeBase = await gitLine(root, 'merge-base', commitId(base), commitId(head))
-      const before = mergeBase === undefined ? new Map<string, string>() : await blobsAtCommit(root, mergeBase, '')
-      return changedPaths(before, await blobsAtCommit(root, commitId(head), ''))
+      const before = mergeBase === undefined ? new Map<string, string>() : blobsOf(await filesAtCommit(root, mergeBase, ['']))
+      return changedPaths(before, blobsOf(await filesAtCommit(root, commitId(head), [''])))
     },
     pullRequest: async () => undefined,
     openPullRequests: async () => [],
@@ -78,10 +83,13 @@ export function noOrigin(root: string, copy: Partial<WorkingCopy> = {}): Problem
   })
 }
 
-function localFiles(root: string): FileSource {
+/** All files of the commits that were listed in full, so that reading them needs no further `git ls-tree`. */
+type Listings = Map<string, ReadonlyMap<string, FileAtCommit>>
+
+function localFiles(root: string, listings: Listings): FileSource {
   return {
     async stat(_repo, commit, paths) {
-      const present = await filesAtCommit(root, commitId(commit), paths)
+      const present = listings.get(commit) ?? (await filesAtCommit(root, commitId(commit), paths))
       return paths.flatMap((path) => {
         const file = present.get(path)
         return file === undefined ? [] : [{ path, ...file }]
@@ -108,8 +116,8 @@ function localFiles(root: string): FileSource {
 }
 
 /** Path → blob id. */
-async function blobsAtCommit(root: string, commit: string, prefix: string): Promise<ReadonlyMap<string, string>> {
-  return new Map([...(await filesAtCommit(root, commit, [prefix]))].map(([path, { blob }]) => [path, blob]))
+function blobsOf(files: ReadonlyMap<string, FileAtCommit>): ReadonlyMap<string, string> {
+  return new Map([...files].map(([path, { blob }]) => [path, blob]))
 }
 
 function commitId(commit: string): string {

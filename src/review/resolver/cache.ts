@@ -57,7 +57,8 @@ export class ManifestCache {
     const known = this.#files.get(text)
     if (known?.parsed !== undefined) return known.parsed
     const parsed = parseManifest(text)
-    this.#files.set(text, { tokens: known?.tokens ?? countTokens(text), parsed }, bytesOf(text, parsed))
+    const tokens = parsed.tokens ?? known?.tokens ?? countTokens(text)
+    this.#files.set(text, { tokens, parsed }, bytesOf(text, parsed))
     return parsed
   }
 
@@ -101,13 +102,19 @@ export class ReviewParser {
   parse(text: string): ParsedFile {
     const known = this.#parsed.get(text)
     if (known !== undefined) return known
-    const tokens = this.cache.countTokens(text)
-    this.#tokens += tokens
-    if (this.#tokens > MAX_TOKENS) throw tooComplex(`${MAX_TOKENS} YAML tokens`)
+    this.#spend(0)
+    // Counting first would read every file twice. This way a review exceeds its budget by at most one file.
     const parsed = this.cache.parse(text)
+    const tokens = parsed.tokens ?? this.cache.countTokens(text)
+    this.#spend(tokens)
     // Aliases expand a few tokens to many values.
     this.#tokens += Math.max(0, parsed.values - tokens)
     this.#parsed.set(text, parsed)
     return parsed
+  }
+
+  #spend(tokens: number): void {
+    this.#tokens += tokens
+    if (this.#tokens > MAX_TOKENS) throw tooComplex(`${MAX_TOKENS} YAML tokens`)
   }
 }
