@@ -43,7 +43,9 @@ export function scanYaml(
   const bytes = maxBytes ?? MAX_INPUT_BYTES
   // A UTF-16 code unit takes at most three bytes.
   if (text.length > bytes || (3 * text.length > bytes && new TextEncoder().encode(text).length > bytes))
-    return { exceeded: { limit: 'size', offset: 0, what: `the file is larger than ${bytes / 1024} KiB`, remedy: SPLIT } }
+    return {
+      exceeded: { limit: 'size', offset: 0, what: `the file is larger than ${bytes / 1024} KiB`, remedy: SPLIT },
+    }
   const parser = new Parser()
   let [total, tokens, countedFrom] = [0, 0, 0]
   for (const lexeme of new Lexer().lex(text)) {

@@ -40,11 +40,7 @@ type BoundedDocuments =
   | { readonly exceeded: ExceededLimit }
 
 /** Parses untrusted YAML or JSON within the limits on size, tokens, nesting and alias expansion. */
-export function boundedDocuments(
-  text: string,
-  maxBytes?: number,
-  dialect = YAML_1_2,
-): BoundedDocuments {
+export function boundedDocuments(text: string, maxBytes?: number, dialect = YAML_1_2): BoundedDocuments {
   const read = withoutStackTraces(() => parseDocuments(text, maxBytes, dialect))
   if ('exceeded' in read) return read
   const offset = text.includes('*') ? excessiveAlias(read.documents) : undefined

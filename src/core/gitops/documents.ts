@@ -1,5 +1,5 @@
 import { type Document, isAlias, type Scalar, visit } from 'yaml'
-import { type Fields, getOwn, isRecord, listAt, textAt, valueAt } from '../base/records.ts'
+import { type Fields, getOwn, isRecord, listAt, text as textOf, textAt, valueAt } from '../base/records.ts'
 import { boundedDocuments } from '../base/yaml-documents.ts'
 import { toStrictYaml } from './lenient-yaml.ts'
 import { goInteger, yaml11Boolean } from './scalars.ts'
@@ -163,7 +163,7 @@ function itemsOf(value: unknown): readonly unknown[] {
 
 /** The API group of an object; empty for the core group. */
 export function groupOf(object: unknown): string {
-  const apiVersion = textAt(object, 'apiVersion')
+  const apiVersion = isRecord(object) ? textOf(object['apiVersion']) : ''
   return apiVersion.slice(0, Math.max(0, apiVersion.indexOf('/')))
 }
 

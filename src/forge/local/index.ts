@@ -53,7 +53,8 @@ export function localForge(copy: WorkingCopy): ForgeReader {
     mergeBase: (_repo, a, b) => gitLine(root, 'merge-base', commitId(a), commitId(b)),
     async changedFiles(_repo, base, head) {
       const mergeBase = await gitLine(root, 'merge-base', commitId(base), commitId(head))
-      const before = mergeBase === undefined ? new Map<string, string>() : blobsOf(await filesAtCommit(root, mergeBase, ['']))
+      const before =
+        mergeBase === undefined ? new Map<string, string>() : blobsOf(await filesAtCommit(root, mergeBase, ['']))
       return changedPaths(before, blobsOf(await filesAtCommit(root, commitId(head), [''])))
     },
     pullRequest: async () => undefined,

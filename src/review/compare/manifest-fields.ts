@@ -89,7 +89,12 @@ function objectCandidates(
   next: ResolvedManifests,
 ): readonly Candidate[] {
   if (entries.length === 0) return []
-  const byName = ({ objects }: ResolvedManifests) => Map.groupBy(objects, (one) => `${one.kind} ${displayName(one)}`)
+  const kinds = new Set(entries.map(({ kind }) => kind))
+  const byName = ({ objects }: ResolvedManifests) =>
+    Map.groupBy(
+      objects.filter(({ kind }) => kinds.has(kind)),
+      (one) => `${one.kind} ${displayName(one)}`,
+    )
   const [old, now] = [byName(previous), byName(next)]
   return entries.map((entry) => {
     const [was = [], is = []] = [old, now].map((side) => side.get(`${entry.kind} ${entry.name}`))

@@ -1,7 +1,7 @@
 import { countTokens } from '../../core/base/input-limits.ts'
 import { LimitedMap } from '../../core/base/limited-map.ts'
 import { OVERSIZED, type ParsedFile, parseManifest } from '../../core/gitops/documents.ts'
-import type { ResolvedManifests } from './model.ts'
+import type { RepositoryFiles, ResolvedManifests } from './model.ts'
 import type { PassRecord } from './pass-record.ts'
 import { tooComplex } from './too-complex.ts'
 
@@ -35,10 +35,17 @@ export interface Resolution {
   readonly record: PassRecord | undefined
 }
 
+/** Both sides of a change as they were resolved. */
+interface ChangeResolution {
+  readonly base: RepositoryFiles
+  readonly sides: readonly [before: ResolvedManifests, after: ResolvedManifests]
+}
+
 /** Work that reviews share. Files are keyed by their text and resolutions by their commit, so no entry goes stale. */
 export class ManifestCache {
   readonly #files: LimitedMap<CachedFile>
   readonly #resolutions: LimitedMap<Resolution>
+  readonly #changes = new WeakMap<RepositoryFiles, Map<string, ChangeResolution>>()
 
   constructor(bytes = CACHE_BYTES) {
     this.#files = new LimitedMap(bytes)
@@ -60,6 +67,13 @@ export class ManifestCache {
     const tokens = parsed.tokens ?? known?.tokens ?? countTokens(text)
     this.#files.set(text, { tokens, parsed }, bytesOf(text, parsed))
     return parsed
+  }
+
+  /** The changes that lead to these files, by their targets. They are cached for as long as the caller holds the files. */
+  changesTo(files: RepositoryFiles): Map<string, ChangeResolution> {
+    const changes = this.#changes.get(files) ?? new Map<string, ChangeResolution>()
+    this.#changes.set(files, changes)
+    return changes
   }
 
   resolution(key: string): Resolution | undefined {

@@ -26,13 +26,15 @@ const BUILT_IN_CLUSTER_SCOPED = new Set([
   'VolumeAttachment',
 ])
 
-export const isBuiltIn = (object: Fields): boolean =>
-  !groupOf(object).includes('.') || groupOf(object).endsWith('.k8s.io')
+export function isBuiltIn(object: Fields): boolean {
+  const group = groupOf(object)
+  return !group.includes('.') || group.endsWith('.k8s.io')
+}
 
 /** The scope of a custom resource is defined in the cluster, so only the naming convention is known. */
 export function isClusterScoped(object: Fields): boolean {
   const kind = textAt(object, 'kind')
-  if (isBuiltIn(object) && BUILT_IN_CLUSTER_SCOPED.has(kind)) return true
+  if (BUILT_IN_CLUSTER_SCOPED.has(kind) && isBuiltIn(object)) return true
   return /^(?:Cluster[A-Z]|GatewayClass$|VolumeSnapshot(?:Class|Content)$)/.test(kind)
 }
 

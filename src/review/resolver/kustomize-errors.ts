@@ -1,7 +1,7 @@
 // What kustomize is certain to refuse. A false error blocks a merge, so each check is skipped where the resolver only
 // approximates kustomize. test/integration/programs/build-errors.test.ts compares them with the real program.
 import { joinPath } from '../../core/base/paths.ts'
-import { isRecord, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
+import { type Fields, isRecord, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
 import { groupOf } from '../../core/gitops/documents.ts'
 import { generatorFiles } from './config-data.ts'
 import { isClusterScoped } from './kinds.ts'
@@ -56,16 +56,32 @@ const describe = ({ body }: Resource): string => `${textAt(body, 'kind')} \`${te
 
 /** Kustomize gives a namespace to a custom resource of any scope, and a hash to a generated name. */
 function hasKnownId({ body, generator, aliases, isApproximate }: Resource): boolean {
-  const mayHaveNamespace = isClusterScoped(body) && groupOf(body) !== '' && aliases.length > 0
+  const mayHaveNamespace = aliases.length > 0 && groupOf(body) !== '' && isClusterScoped(body)
   return generator === undefined && isApproximate !== true && !mayHaveNamespace
+}
+
+/** Each level of kustomizations checks every object below it, and unchanged bodies are shared between reviews. */
+const RESOURCE_IDS = new WeakMap<Fields, string>()
+
+function resourceId({ body }: Resource): string {
+  const known = RESOURCE_IDS.get(body)
+  if (known !== undefined) return known
+  const field = (...path: readonly string[]): string => textAt(body, ...path)
+  const id = [
+    field('apiVersion'),
+    field('kind'),
+    field('metadata', 'namespace') || 'default',
+    field('metadata', 'name'),
+  ].join(' ')
+  RESOURCE_IDS.set(body, id)
+  return id
 }
 
 /** Checks the objects that one kustomization collects. `file` is absent for the one that Flux generates. */
 export function checkDuplicates(reader: ManifestReader, resources: readonly Resource[], file?: string): void {
   const seen = new Map<string, Resource>()
   for (const one of resources.filter(hasKnownId)) {
-    const field = (...path: readonly string[]): string => textAt(one.body, ...path)
-    const id = `${field('apiVersion')} ${field('kind')} ${field('metadata', 'namespace') || 'default'} ${field('metadata', 'name')}`
+    const id = resourceId(one)
     const first = seen.get(id)
     seen.set(id, one)
     if (first === undefined) continue

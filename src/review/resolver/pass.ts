@@ -6,7 +6,7 @@ import { ConfigData, type ConfigReference, variableSources } from './config-data
 import { groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
 import { ENGINE_RULES } from './engines.ts'
 import { assumedSyncs, type ExistingTarget, rootId } from './existing-root.ts'
-import { isClusterScoped, lossOf } from './kinds.ts'
+import { isBuiltIn, isClusterScoped, lossOf } from './kinds.ts'
 import { transform } from './kustomize.ts'
 import { duplicateKeys } from './kustomize-errors.ts'
 import { localChart } from './charts/local-chart.ts'
@@ -195,20 +195,22 @@ function runSync(pass: Pass, task: Task): readonly Task[] {
     }
   const added = addObjects(pass, task, build, config.variables(sync.postBuild, namespaceOf(task)))
   if (added.some(({ id, body }) => id.includes('${') && lossOf(body) !== undefined)) addUnknownVariables(pass, task)
-  for (const { body, name } of added)
+  // Only custom resources name sources and further directories.
+  const custom = added.filter(({ body }) => !isBuiltIn(body))
+  for (const { body, name } of custom)
     if (groupKind(body) === 'GitRepository.source.toolkit.fluxcd.io') {
       pass.declaredSources.add(name)
       if (isSameRepository(textAt(body, 'spec', 'url'), pass.repositoryUrl))
         pass.fluxSources.set(name, textAt(body, 'spec', 'ignore'))
     }
-  for (const [key, artifact] of added.flatMap(artifactsOf)) pass.artifacts.set(key, artifact)
-  const generated = added
+  for (const [key, artifact] of custom.flatMap(artifactsOf)) pass.artifacts.set(key, artifact)
+  const generated = custom
     .filter(({ id }) => id.startsWith('ApplicationSet.argoproj.io/'))
     .flatMap((set) => {
       const owner = { engine: 'argocd', directory: '', prunes: true, cascades: true, namespace: set.namespace } as const
       return addObjects(pass, { sync: owner, parent: set }, generateApplications(set, pass))
     })
-  const parents = [...added, ...generated].filter(({ id }) => id !== pass.rootId)
+  const parents = [...custom, ...generated].filter(({ id }) => id !== pass.rootId)
   for (const object of parents) {
     const source = gitSourceOf(object.body)
     // An artifact waits until all of its sources are known.

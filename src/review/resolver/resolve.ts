@@ -54,9 +54,18 @@ export async function resolveChange(
   after: Side,
   parser: ReviewParser,
 ): Promise<readonly [before: ResolvedManifests, after: ResolvedManifests]> {
+  // The review and the scope of its preview resolve the same change.
+  const [changes, key] = [parser.cache.changesTo(after.repository), canonical([before.target, after.target])]
+  const known = changes.get(key)
+  if (known?.base === before.repository) return known.sides
   const old = await resolveCached(before.repository, before.target, parser)
   const earlier = before.target.directory === after.target.directory ? old : undefined
-  return [old.resolved, (await resolveInRounds(after.repository, after.target, parser, earlier)).resolved]
+  const sides = [
+    old.resolved,
+    (await resolveInRounds(after.repository, after.target, parser, earlier)).resolved,
+  ] as const
+  changes.set(key, { base: before.repository, sides })
+  return sides
 }
 
 async function resolveCached(

@@ -1,9 +1,8 @@
 import type { FileProblem } from '../../core/base/problem.ts'
 import type { Facts } from '../../core/model/facts.ts'
 import type { Inventory } from '../../core/model/health.ts'
-import type { ResolvedChange } from '../resolver/resolve.ts'
 import { isKustomization, mayBeManifest, withinBudget } from './manifest-files.ts'
-import type { ReviewedCluster, WarningContext } from './model.ts'
+import type { ObjectEdits, ReviewedCluster, WarningContext } from './model.ts'
 import { type Need, needKey, needsOf, qualifiedName } from './needs.ts'
 import { Providers } from './providers.ts'
 
@@ -33,19 +32,22 @@ const LISTS = {
 export async function missingObjects(
   context: WarningContext,
   { review, spec }: ReviewedCluster,
-  { target, before, after }: ResolvedChange,
+  { target, before, after, edited, replaced }: ObjectEdits,
   { facts, complete }: Observed,
 ): Promise<readonly FileProblem[]> {
   const removed = new Set(
     review.objects.filter(({ change }) => change === 'removed').map((one) => `${one.kind} ${one.name}`),
   )
-  const oldNeeds = before.objects.flatMap(needsOf)
-  const known = new Set(oldNeeds.map((need) => `${need.by.id} ${needKey(need)}`))
-  const introduced = after.objects
+  const known = new Set(replaced.flatMap(needsOf).map((need) => `${need.by.id} ${needKey(need)}`))
+  const isEdited = new Set(edited)
+  const introduced = (removed.size === 0 ? edited : after.objects)
     .flatMap(needsOf)
-    .filter((need) => removed.has(needKey(need)) || !known.has(`${need.by.id} ${needKey(need)}`))
+    .filter(
+      (need) => removed.has(needKey(need)) || (isEdited.has(need.by) && !known.has(`${need.by.id} ${needKey(need)}`)),
+    )
   if (introduced.length === 0) return []
 
+  const oldNeeds = before.objects.flatMap(needsOf)
   const [old, now] = [new Providers(before, spec), new Providers(after, spec)]
   const distinct = (needs: readonly Need[]): readonly Need[] =>
     [...new Map(needs.toReversed().map((need) => [needKey(need), need])).values()].toReversed().slice(0, MAX_CANDIDATES)

@@ -1,15 +1,14 @@
 import { canonical } from '../../core/base/canonical.ts'
 import type { FileProblem } from '../../core/base/problem.ts'
 import { textAt, valueAt } from '../../core/base/records.ts'
-import { groupKind, groupOf } from '../../core/gitops/documents.ts'
+import { groupOf } from '../../core/gitops/documents.ts'
 import type { Facts } from '../../core/model/facts.ts'
 import type { Inventory } from '../../core/model/health.ts'
 import { clusterOfFile } from '../../core/spec/layout.ts'
 import { hasSameContent } from '../compare/changes.ts'
 import type { ManifestObject, ResolvedManifests } from '../resolver/model.ts'
-import type { ResolvedChange } from '../resolver/resolve.ts'
 import { missingObjects } from './missing-objects.ts'
-import type { ReviewedCluster, WarningContext } from './model.ts'
+import type { ObjectEdits, ReviewedCluster, WarningContext } from './model.ts'
 import { isOperated } from './providers.ts'
 import { unservedKinds } from './unserved-kinds.ts'
 
@@ -25,7 +24,19 @@ export async function mistakesIn(
   const { root, engine } = whole.target
   if (root === undefined ? cluster.spec === undefined : engine === 'fleet' && root.namespace !== 'fleet-local')
     return []
-  const change = { ...whole, before: inThisCluster(whole.before), after: inThisCluster(whole.after) }
+  const [before, after] = [inThisCluster(whole.before), inThisCluster(whole.after)]
+  const old = new Map(before.objects.map((object) => [object.id, object]))
+  const edited = after.objects.filter((object) => {
+    const previous = old.get(object.id)
+    return previous === undefined || !hasSameContent(previous, object)
+  })
+  const change = {
+    target: whole.target,
+    before,
+    after,
+    edited,
+    replaced: edited.flatMap(({ id }) => old.get(id) ?? []),
+  }
   const facts = await loadFacts(cluster.review.cluster)
   const observed = { facts, complete: completeInventory(context, cluster, change, facts) }
   return [...unservedKinds(change, observed), ...(await missingObjects(context, cluster, change, observed))]
@@ -40,10 +51,10 @@ function inThisCluster(resolved: ResolvedManifests): ResolvedManifests {
   return { ...resolved, objects }
 }
 
-function deploysElsewhere({ body, namespace }: ManifestObject): boolean {
+function deploysElsewhere({ id, body, namespace }: ManifestObject): boolean {
   const destination = (field: string): string => textAt(body, 'spec', 'destination', field)
-  if (groupKind(body) === 'GitRepo.fleet.cattle.io') return namespace !== 'fleet-local'
-  if (groupKind(body) !== 'Application.argoproj.io') return valueAt(body, 'spec', 'kubeConfig') !== undefined
+  if (id.startsWith('GitRepo.fleet.cattle.io/')) return namespace !== 'fleet-local'
+  if (!id.startsWith('Application.argoproj.io/')) return valueAt(body, 'spec', 'kubeConfig') !== undefined
   return !/^(?:|in-cluster|https:\/\/kubernetes\.default\.svc.*)$/.test(destination('server') || destination('name'))
 }
 
@@ -51,14 +62,13 @@ function deploysElsewhere({ body, namespace }: ManifestObject): boolean {
 function completeInventory(
   context: WarningContext,
   { review }: ReviewedCluster,
-  { before, after }: ResolvedChange,
+  { before, after, edited }: ObjectEdits,
   facts: Facts | undefined,
 ): Inventory | undefined {
   const [inventory, status] = [facts?.health?.inventory, facts?.gitops?.status]
   if (inventory === undefined || status?.state !== 'ready' || status.commit !== context.before.commit) return undefined
   if (context.changed.some((path) => clusterOfFile(path) === review.cluster)) return undefined
   if (canonical(before.unresolved) !== canonical(after.unresolved)) return undefined
-  const old = new Map(before.objects.map((object) => [object.id, object]))
   const owners = new Set(after.objects.map(({ owner }) => owner.id))
   const mayInstall = ({ id, kind, body, charts }: ManifestObject): boolean =>
     charts !== undefined ||
@@ -67,9 +77,5 @@ function completeInventory(
     // An operator may register its CRDs when it starts, which takes a ClusterRole.
     kind === 'ClusterRoleBinding' ||
     (isOperated(body) && inventory.apiVersions.includes(textAt(body, 'apiVersion')))
-  const installs = after.objects.filter(mayInstall).some((object) => {
-    const previous = old.get(object.id)
-    return previous === undefined || !hasSameContent(previous, object)
-  })
-  return installs ? undefined : inventory
+  return edited.some(mayInstall) ? undefined : inventory
 }

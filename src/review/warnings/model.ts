@@ -1,7 +1,7 @@
 import type { ManifestReview } from '../../core/gitops/manifest-review.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import type { ReviewParser } from '../resolver/cache.ts'
-import type { RepositoryFiles } from '../resolver/model.ts'
+import type { ManifestObject, RepositoryFiles } from '../resolver/model.ts'
 import type { ResolvedChange } from '../resolver/resolve.ts'
 
 export interface WarningContext {
@@ -21,4 +21,12 @@ export interface ReviewedCluster {
   readonly resolved: readonly ResolvedChange[]
   /** The valid spec after the change, if Slipway installed the engine. */
   readonly spec: ClusterSpec | undefined
+}
+
+/** A change with the objects that it touches, so that a warning need not inspect the others. */
+export interface ObjectEdits extends ResolvedChange {
+  /** The objects that are new or different. */
+  readonly edited: readonly ManifestObject[]
+  /** Their versions before the change. */
+  readonly replaced: readonly ManifestObject[]
 }

@@ -2,8 +2,8 @@ import type { FileProblem } from '../../core/base/problem.ts'
 import { getOwn, listAt, textAt, valueAt } from '../../core/base/records.ts'
 import { groupKind, groupOf } from '../../core/gitops/documents.ts'
 import type { ManifestObject } from '../resolver/model.ts'
-import type { ResolvedChange } from '../resolver/resolve.ts'
 import type { Observed } from './missing-objects.ts'
+import type { ObjectEdits } from './model.ts'
 import { qualifiedName } from './needs.ts'
 
 /** The kinds that a manifest can create in the groups that no CRD can extend, and in those that are commonly confused with them. */
@@ -33,12 +33,13 @@ const versionsOf = (kind: string): readonly string[] =>
 
 /** The kinds and API versions that the change starts to use, and that the cluster cannot serve. One problem for each. */
 export function unservedKinds(
-  { before, after }: ResolvedChange,
+  { after, edited, replaced }: ObjectEdits,
   { facts, complete }: Observed,
 ): readonly FileProblem[] {
   const typeOf = ({ body, kind }: ManifestObject): string => `${textAt(body, 'apiVersion')} ${kind}`
-  const known = new Set(before.objects.map((object) => `${object.id} ${typeOf(object)}`))
-  const introduced = after.objects.filter((object) => !known.has(`${object.id} ${typeOf(object)}`))
+  const known = new Set(replaced.map((object) => `${object.id} ${typeOf(object)}`))
+  const introduced = edited.filter((object) => !known.has(`${object.id} ${typeOf(object)}`))
+  if (introduced.length === 0) return []
   const definitions = after.objects.filter(
     ({ body }) => groupKind(body) === 'CustomResourceDefinition.apiextensions.k8s.io',
   )
