@@ -4,7 +4,7 @@ import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { sopsOperatorIdentity, sopsOperatorDecryptor } from '../src/core/gitops/sops-operator.ts'
 import { NAMESPACE, project, REFRESH, removalEffect, ROOT, rootApplication } from './objects.ts'
 import { renderArgocd } from './render.ts'
-import { readArgocdFetch, readArgocdDecryption, readArgocdStatus } from './status.ts'
+import { readArgocdFetch, readArgocdDecryption } from './status.ts'
 import { install } from './install.ts'
 import { argocdUnits } from './units.ts'
 
@@ -19,7 +19,6 @@ export const argocd: GitopsEngine = {
   removalEffect,
   watched,
   watchedComponents,
-  readStatus: readArgocdStatus,
   units: argocdUnits,
   readFetch: readArgocdFetch,
   decryptors: [

@@ -6,7 +6,7 @@ import type { KubeObject } from '../src/core/model/component.ts'
 import { messageField } from '../src/core/model/conditions.ts'
 import { type Fault, objectKey } from '../src/core/model/rollout.ts'
 import type { UnhealthyObject, UnitReader, UnitStatus } from '../src/core/model/unit.ts'
-import { IN_CLUSTER, NAMESPACE, ROOT } from './objects.ts'
+import { IN_CLUSTER, NAMESPACE, ROOT, WAITS_FOR } from './objects.ts'
 
 export const argocdUnits: UnitReader = {
   root: { kind: 'Application', namespace: NAMESPACE, name: ROOT },
@@ -21,12 +21,12 @@ function applicationStatus(application: KubeObject): UnitStatus {
   const [spec, sync] = [application['spec'], valueAt(application, 'status', 'sync')]
   const operation = valueAt(application, 'status', 'operationState')
   const [phase, result] = [textAt(operation, 'phase'), valueAt(operation, 'syncResult')]
+  const differing = records(valueAt(application, 'status', 'resources')).filter((one) => one['status'] === 'OutOfSync')
   // Without automated pruning, an object that was removed from Git keeps the Application out of sync for good.
   const awaitsOnlyPruning =
     valueAt(spec, 'syncPolicy', 'automated', 'prune') !== true &&
-    records(valueAt(application, 'status', 'resources')).every(
-      (one) => one['status'] !== 'OutOfSync' || one['requiresPruning'] === true,
-    )
+    differing.length > 0 &&
+    differing.every((one) => one['requiresPruning'] === true)
   const isOutOfSync = textAt(sync, 'status') === 'OutOfSync' && !awaitsOnlyPruning
   const isForSpec = (status: unknown): boolean => sourcesOf(status) === sourcesOf(spec)
   const hooks = isForSpec(result) ? failedHooks(operation) : []
@@ -36,20 +36,26 @@ function applicationStatus(application: KubeObject): UnitStatus {
     ['Synced', 'OutOfSync'].includes(textAt(sync, 'status')) && !isOutOfSync && phase !== 'Running' && !hasFailedHook
   const hasSucceeded = phase === 'Succeeded'
   const failure =
-    comparisonFailure(application) ?? (isSynced || !isForSpec(result) ? undefined : syncFailure(application, operation))
+    comparisonFailure(application) ??
+    (isSynced || !isForSpec(result) ? undefined : syncFailure(application, operation)) ??
+    (isForSpec(valueAt(sync, 'comparedTo')) ? conditionFailure(application, ['SyncError']) : undefined)
+  const applied = [...(isSynced ? revisionsOf(sync) : []), ...(hasSucceeded ? revisionsOf(result) : [])]
   const automated = valueAt(spec, 'syncPolicy', 'automated')
   const destination = textAt(spec, 'destination', 'server') || textAt(spec, 'destination', 'name')
   const [source] = [valueAt(spec, 'source'), ...listAt(spec, 'sources')].filter(
     (one) => one !== undefined && textAt(one, 'chart') === '',
   )
   return {
-    applied: [...(isSynced ? revisionsOf(sync) : []), ...(hasSucceeded ? revisionsOf(result) : [])],
+    applied,
+    // The history lists the syncs that succeeded, oldest first.
+    commit: [...applied, ...revisionsOf(listAt(application, 'status', 'history').at(-1)), ...revisionsOf(sync)][0],
     isCurrent: (isSynced && isForSpec(valueAt(sync, 'comparedTo'))) || (hasSucceeded && isForSpec(result)),
     // A sync waits for the health of each wave before it applies the next.
     installing: phase === 'Running' && isForSpec(result) ? { commits: revisionsOf(result) } : undefined,
     failure,
     unhealthy: [...hooks, ...degradedObjects(application, revisionsOf(isSynced ? sync : result))],
     waiting: failure === undefined ? progressOf(application, isSynced) : undefined,
+    needs: application.metadata.annotations?.[WAITS_FOR]?.split(','),
     paused:
       isOutOfSync && (automated === undefined || valueAt(automated, 'enabled') === false) ? 'ManualSync' : undefined,
     isRemote: ![IN_CLUSTER, 'in-cluster'].includes(destination),
@@ -90,9 +96,13 @@ function sourcesOf(holder: unknown): string {
 
 /** If the manifests cannot be generated, the revision is the branch's name, so only the time tells which commit it was. */
 function comparisonFailure(application: KubeObject): UnitStatus['failure'] {
-  const error = records(valueAt(application, 'status', 'conditions')).find(
-    ({ type }) => type === 'ComparisonError' || type === 'InvalidSpecError',
-  )
+  const failure = conditionFailure(application, ['ComparisonError', 'InvalidSpecError'])
+  return failure === undefined ? conditionFailure(application, ['UnknownError']) : { ...failure, isBeforeApply: true }
+}
+
+/** `SyncError` alone reports a sync that never starts, such as one that would delete every object. */
+function conditionFailure(application: KubeObject, types: readonly string[]): UnitStatus['failure'] {
+  const error = records(valueAt(application, 'status', 'conditions')).find(({ type }) => types.includes(text(type)))
   if (error === undefined) return undefined
   return {
     commits: revisionsOf(valueAt(application, 'status', 'sync')),

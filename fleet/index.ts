@@ -15,7 +15,7 @@ import {
   SYSTEM_NAMESPACE,
 } from './objects.ts'
 import { renderFleet } from './render.ts'
-import { keepsFleetFailure, readFleetFetch, readFleetStatus } from './status.ts'
+import { keepsFleetFailure, readFleetFetch } from './status.ts'
 import { withValues } from '../src/core/gitops/values.ts'
 import { fleetUnits } from './units.ts'
 
@@ -40,7 +40,6 @@ export const fleet: GitopsEngine = {
         namespace: DEPLOYMENTS_NAMESPACE,
         name: fleetBundleName(component),
       })),
-  readStatus: readFleetStatus,
   units: fleetUnits,
   readFetch: readFleetFetch,
   decryptors: [sopsOperatorDecryptor],

@@ -5,7 +5,7 @@ import type { EngineKeys, GitopsEngine, WatchedObject } from '../src/core/model/
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { AGE_SECRET, gitRepository, NAMESPACE, REQUESTED, rootKustomization, SYNC } from './objects.ts'
 import { renderFlux } from './render.ts'
-import { readFluxFetch, readFluxDecryption, readFluxStatus } from './status.ts'
+import { readFluxFetch, readFluxDecryption } from './status.ts'
 import { withValues } from '../src/core/gitops/values.ts'
 import { fluxUnits } from './units.ts'
 
@@ -29,7 +29,6 @@ export const flux: GitopsEngine = {
           : []),
         { apiVersion: 'kustomize.toolkit.fluxcd.io/v1', kind: 'Kustomization', namespace: NAMESPACE, name },
       ]),
-  readStatus: readFluxStatus,
   units: fluxUnits,
   readFetch: readFluxFetch,
   decryptors: [{ apiVersion: 'kustomize.toolkit.fluxcd.io/v1', kind: 'Kustomization', read: readFluxDecryption }],

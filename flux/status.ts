@@ -1,70 +1,14 @@
 import { isRecord, text } from '../src/core/base/records.ts'
+import { reasonCode } from '../src/core/health/apply-error.ts'
 import type { KubeObject } from '../src/core/model/component.ts'
-import { conditionOf, lacksCrdOrWebhook, shortMessage, statusOf } from '../src/core/model/conditions.ts'
+import { conditionOf, shortMessage, statusOf } from '../src/core/model/conditions.ts'
 import type { EngineFetch, DecryptionStatus } from '../src/core/model/gitops-engine.ts'
-import type { EngineStatus } from '../src/core/model/facts.ts'
-import { isInProgress } from './conditions.ts'
 import { NAMESPACE, REQUESTED, SYNC } from './objects.ts'
-
-/**
- * Derives the sync status from the GitRepository and Kustomizations. A fetch failure overrides an earlier successful
- * apply, because no newer commit can arrive. The root Kustomization is ready once it has applied the others, regardless
- * of their health.
- */
-export function readFluxStatus(objects: readonly KubeObject[], components: readonly KubeObject[] = []): EngineStatus {
-  const watched = objects.filter((object) => ['GitRepository', 'Kustomization', 'HelmRelease'].includes(object.kind))
-  if (watched.length === 0) return { state: 'unknown' }
-  const commit = appliedCommit(objects)
-  const atCommit = commit === undefined ? {} : { commit }
-  const early = components.find((component) => awaitsComponent(component, components))
-  const failed = [...watched, ...components.filter((component) => component !== early)]
-    .map((object) => ({ object, ready: conditionOf(object, 'Ready') }))
-    .find(({ object, ready }) => ready?.status === 'False' && (!isInProgress(ready) || isRootWithoutPath(object)))
-  if (failed?.ready !== undefined)
-    return {
-      state: 'failed',
-      ...atCommit,
-      message: shortMessage(
-        `${failed.object.kind} ${failed.object.metadata.name}: ${failed.ready.reason}: ${failed.ready.message}`,
-      ),
-    }
-  const pending = watched.find((object) => !isReconciled(object)) ?? early
-  return pending === undefined
-    ? { state: 'ready', ...atCommit }
-    : { state: 'progressing', ...atCommit, message: describeProgress(pending) }
-}
-
-/**
- * True if `apps` lacks a CRD or a webhook while components are still being installed. It cannot depend on them, because
- * it holds their Secrets, so Flux retries it until they are there.
- */
-function awaitsComponent(object: KubeObject, components: readonly KubeObject[]): boolean {
-  if (object.kind !== 'Kustomization' || object.metadata.name !== 'apps') return false
-  const message = conditionOf(object, 'Ready')?.message ?? ''
-  return lacksCrdOrWebhook(message) && components.some((other) => other !== object && !isReconciled(other))
-}
-
-/** Other Kustomizations lack their path for a moment when they are removed, until the root has pruned them. */
-function isRootWithoutPath(object: KubeObject): boolean {
-  const message = conditionOf(object, 'Ready')?.message ?? ''
-  return object.metadata.name === SYNC && message.startsWith('kustomization path not found')
-}
-
-/** Describes an object that is not ready, using its controller's message. */
-function describeProgress(object: KubeObject): string {
-  const ready = conditionOf(object, 'Ready')
-  const detail = ready === undefined ? 'no status reported yet' : `${ready.reason}: ${ready.message}`
-  return shortMessage(`${object.kind} ${object.metadata.name}: ${detail}`)
-}
 
 function isReconciled(object: KubeObject): boolean {
   const generation = (object.metadata as { readonly generation?: number }).generation
   const observed = statusOf(object)['observedGeneration']
   return conditionOf(object, 'Ready')?.status === 'True' && (generation === undefined || observed === generation)
-}
-
-function appliedCommit(objects: readonly KubeObject[]): string | undefined {
-  return commitOf(objects.find((object) => object.kind === 'Kustomization'))
 }
 
 function commitOf(kustomization: KubeObject | undefined): string | undefined {
@@ -86,7 +30,7 @@ export function readFluxDecryption(kustomization: KubeObject): DecryptionStatus 
   return {
     decrypted: isReconciled(kustomization),
     ...(commit === undefined ? {} : { commit }),
-    ...(ready?.status === 'False' ? { message: shortMessage(`${ready.reason}: ${ready.message}`) } : {}),
+    ...(ready?.status === 'False' ? { reason: reasonCode(ready.reason), message: shortMessage(ready.message) } : {}),
   }
 }
 

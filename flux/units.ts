@@ -14,6 +14,8 @@ import { chartFailure, fetchFailure, sourcesOf } from './sources.ts'
 /** The timeout of a chart's installation. A dependency may take that long. */
 const DEPENDENCY_MS = 10 * MINUTE_MS
 
+const WAITING_REASONS = ['DependencyNotReady', 'Progressing', 'ProgressingWithRetry']
+
 export const fluxUnits: UnitReader = {
   root: { kind: 'Kustomization', namespace: NAMESPACE, name: SYNC },
   kinds: { Kustomization: 'kustomize.toolkit.fluxcd.io/v1', HelmRelease: 'helm.toolkit.fluxcd.io/v2' },
@@ -21,9 +23,10 @@ export const fluxUnits: UnitReader = {
   status(observed) {
     const { unit } = observed
     const status = unit.kind === 'HelmRelease' ? releaseStatus(observed) : kustomizationStatus(observed)
+    const fetching = unit.kind === 'HelmRelease' ? [] : observed.related
     return {
       ...status,
-      waiting: status.failure === undefined ? progressOf(unit) : undefined,
+      waiting: status.failure === undefined ? [...fetching, unit].map(progressOf).find(Boolean) : undefined,
       isRemote: valueAt(unit, 'spec', 'kubeConfig') !== undefined,
     }
   },
@@ -56,16 +59,19 @@ function kustomizationStatus({ unit, related: [source] }: ObservedUnit): UnitSta
   const isChecking =
     ready?.reason.startsWith('HealthCheck') === true ||
     reconciling?.message.startsWith('Running health checks') === true
-  const isWaiting = ready?.reason === 'DependencyNotReady' || ready?.message.startsWith('Source artifact not found')
-  const hasFailed = ready?.status === 'False' && !isChecking && isWaiting !== true
+  const awaited = awaitedDependency(unit, ready) ?? awaitedArtifact(unit, ready)
+  const hasFailed =
+    ready?.status === 'False' && !isChecking && awaited === undefined && !WAITING_REASONS.includes(ready.reason)
+  const completed = commitsIn(valueAt(unit, 'status', 'lastAppliedRevision'))
   return {
-    applied: [...commitsIn(valueAt(unit, 'status', 'lastAppliedRevision')), ...(isChecking ? attempts : [])],
+    applied: [...completed, ...(isChecking ? attempts : [])],
+    commit: completed[0],
     isCurrent: isChecking || (isObserved(unit) && ready?.status === 'True'),
     failure: hasFailed
       ? { commits: attempts, symptom: applySymptom(namedIn(ready.message) ?? keyOf(unit), ready.message, ready) }
       : undefined,
     unhealthy: ready?.reason === 'HealthCheckFailed' ? failedHealthCheck(unit, ready.message, attempts) : undefined,
-    obstacle: fetchFailure(source) ?? awaitedDependency(unit, ready),
+    obstacle: fetchFailure(source) ?? awaited,
     paused: isSuspended(unit) || (source !== undefined && isSuspended(source)) ? 'Suspended' : undefined,
     source: source && { id: keyOf(source), commit: commitsIn(valueAt(source, 'status', 'artifact', 'revision'))[0] },
   }
@@ -95,9 +101,10 @@ function releaseStatus({ unit: release, related }: ObservedUnit): UnitStatus {
   const ready = currentCondition(release, 'Ready')
   // After a rollback, `Ready` names the rollback and `Released` the error.
   const error = [currentCondition(release, 'Released'), ready].find(
-    (one) => one?.status === 'False' && !isInProgress(one),
+    (one) => one?.status === 'False' && (!isInProgress(one) || lacksReferencedSource(release, one)),
   )
-  const hasFailed = ready?.status === 'False' && error !== undefined && error.reason !== 'HealthCheckCanceled'
+  // Helm records an upgrade as failed if Flux cancels its health check in favour of a newer spec.
+  const hasFailed = ready?.status === 'False' && error !== undefined && ready.reason !== 'HealthCheckCanceled'
   const isFinal = ['InstallFailed', 'UpgradeFailed', 'TestFailed'].includes(error?.reason ?? '')
   const symptom = hasFailed
     ? applySymptom(keyOf(release), error.message, { ...error, graceMs: isFinal ? 0 : RETRIED_MS })
@@ -116,6 +123,18 @@ function releaseStatus({ unit: release, related }: ObservedUnit): UnitStatus {
     paused: isSuspended(release) ? 'Suspended' : undefined,
     deployedAt: textAt(records(valueAt(release, 'status', 'history'))[0], 'lastDeployed') || undefined,
   }
+}
+
+/** Without `chartRef`, the missing source is the HelmChart that the controller has only just created. */
+function lacksReferencedSource(release: KubeObject, { message }: Condition): boolean {
+  return message.startsWith('could not get Source object') && valueAt(release, 'spec', 'chartRef') !== undefined
+}
+
+/** source-controller loses its artifacts when its pod moves. A missing path or source has the same reason, and is a failure. */
+function awaitedArtifact(unit: KubeObject, ready: Condition | undefined): Symptom | undefined {
+  if (ready?.reason !== 'ArtifactFailed' || /path not found|" not found|^Source '.*' not found/.test(ready.message))
+    return undefined
+  return { object: keyOf(unit), reason: ready.reason, message: shortMessage(ready.message), graceMs: DEPENDENCY_MS }
 }
 
 function awaitedDependency({ kind }: KubeObject, ready: Condition | undefined): Symptom | undefined {

@@ -26,7 +26,7 @@ export type { MachineResult, MaintenanceRequest } from './workflows/maintenance/
 export { startMaintenance } from './workflows/maintenance/start.ts'
 export { vmsOnProxmoxNode } from './workflows/maintenance/survey.ts'
 export { readApps } from './workflows/observe/apps.ts'
-export { readFailingUnits } from './workflows/observe/failing-units.ts'
+export { readFailingUnits } from './cluster/gitops/engine-status.ts'
 export { type JobSummary, latestJob } from './workflows/observe/latest-job.ts'
 export { type ListedNode, listNodes } from './workflows/observe/list-nodes.ts'
 export { listPods, type PodSummary } from './workflows/observe/pods.ts'

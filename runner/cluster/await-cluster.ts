@@ -174,6 +174,7 @@ async function pendingCalicoNodes({ nodes }: Step<'await-cluster'>, lan: Cluster
   return nodes.filter((name) => !ready.includes(name)).map((name) => `calico-node on ${name}`)
 }
 
-function describeEngine(engine: EngineName, { state, message }: EngineStatus): string {
-  return message === undefined ? `${engine} (${state})` : `${engine} (${state}, ${publicMessage(message)})`
+function describeEngine(engine: EngineName, status: EngineStatus): string {
+  const { state, message } = status
+  return message === undefined ? `${engine} (${state})` : `${engine} (${state}, ${publicMessage(status)})`
 }

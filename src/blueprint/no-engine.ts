@@ -10,7 +10,6 @@ export const noEngine: GitopsEngine<'none'> = {
   removalEffect: () => 'keeps',
   watched: () => [],
   watchedComponents: () => [],
-  readStatus: () => ({ state: 'unknown' }),
   keepsFailure: () => false,
   requestFetch: () => [],
   requestComponentFetches: () => [],

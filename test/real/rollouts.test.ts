@@ -112,7 +112,7 @@ test(
     expect(await result(crash, FAILED)).toMatch(/`default\/crash`.*`CrashLoopBackOff`/)
     for (const pull of [first, third]) await result(pull, HEALTHY)
     await expect(shell('slipway sync home')).rejects.toThrow(/✖ home is not synced[^]*default\/(crash|greeter)/)
-    expect(await shell('slipway status home || true')).toContain('! HelmRelease default/greeter: UpgradeFailed')
+    expect(await shell('slipway status home || true')).toContain('HelmRelease default/greeter: UpgradeFailed')
 
     for (const pull of [good, first, third, revert])
       expect((await comments(pull)).join()).not.toMatch(/the rollout (failed|is blocked)/)

@@ -1,4 +1,6 @@
 import { publicMessage } from '../../../src/core/gitops/engine-problem.ts'
+import { summarizeEngine } from '../../../src/core/gitops/engine-status.ts'
+import { namedUnits, readExisting } from '../../cluster/gitops/read-units.ts'
 import type { IdentityAction } from '../../../src/core/rotation/age-key.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import { MAX_ENCRYPTED_CHARACTERS, MAX_ENCRYPTED_FILES, type RotationResult } from '../../../src/core/protocol/wire.ts'
@@ -202,11 +204,10 @@ export type AppliedStatus =
 /** Checks once whether the engine's root has applied a commit. */
 export async function checkRootApplied(commit: string, mirror: GitMirror, lan: ClusterLan): Promise<AppliedStatus> {
   const kube = await lan.kube()
-  const objects = await Promise.all(lan.engine.watched(lan.spec).map((ref) => kube.get(ref)))
-  const status = lan.engine.readStatus(objects.filter((object) => object !== undefined))
-  if (status.state === 'failed')
-    return { missing: status.message === undefined ? 'the engine has failed' : publicMessage(status.message) }
-  if (status.state !== 'ready' || status.commit === undefined) return { missing: '' }
+  const { root, others } = namedUnits(lan.engine, await readExisting(kube, lan.engine.watched(lan.spec)))
+  const status = root && summarizeEngine(root, others)
+  if (status?.state === 'failed') return { missing: publicMessage(status) }
+  if (status?.state !== 'ready' || status.commit === undefined) return { missing: '' }
   const applied = status.commit
   return (await containsCommit(applied, commit, mirror)) ? { applied } : { missing: '' }
 }
@@ -221,7 +222,7 @@ export async function checkApplied(commit: string, mirror: GitMirror, lan: Clust
       const found = read(object, lan.spec)
       if (found === undefined) continue
       if (found.message !== undefined)
-        return { missing: publicMessage(`${kind} ${object.metadata.name}: ${found.message}`) }
+        return { missing: publicMessage({ ...found, object: `${kind} ${object.metadata.name}` }) }
       if (!found.decrypted) return { missing: '' }
       if (found.commit !== undefined && !(await containsCommit(found.commit, commit, mirror))) return { missing: '' }
     }

@@ -158,8 +158,9 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
     ...backupInfo,
     ...planned,
     apps: facts.kubernetes && (await liveApps(config, spec)),
-    ...(facts.gitops?.status !== undefined &&
-      failure === undefined && { failingUnits: await failingUnitLines(config, spec, facts.gitops.engine) }),
+    ...(facts.gitops?.status?.state === 'failed' && {
+      failingUnits: await failingUnitLines(config, spec, facts.gitops.status),
+    }),
     ...(await recordedUpdates(spec, config)),
     planOnlyNotes: rootAccessNotes(spec, true),
     ...(drift && { drift }),

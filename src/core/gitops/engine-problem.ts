@@ -7,10 +7,6 @@ export const ENGINE_TITLES: Readonly<Record<EngineName, string>> = { flux: 'Flux
 /** Remedies by controller message. The first match wins. */
 const REMEDIES: readonly (readonly [RegExp, (cluster: string) => string])[] = [
   [
-    /^SopsSecret \S+: OperatorNotRunning/,
-    () => 'sops-secrets-operator is not running. Check its Deployment and its pod.',
-  ],
-  [
     /key mismatch|knownhosts|host key/i,
     () =>
       "The Git server's SSH host key does not match. If the key really changed, update the known hosts. Otherwise find out which server is responding.",
@@ -55,26 +51,26 @@ export function engineProblem(
   return {
     code: 'gitops.failed',
     what: cannotApply(engine, message),
-    remedy:
-      REMEDIES.find(([pattern]) => pattern.test(message))?.[1](cluster) ??
-      'Fix the manifest named in the error and merge the change.',
+    remedy: remedyFor(status, cluster),
     retry: 'later',
   }
 }
 
-/** Messages about fetching the repository, reading Slipway's own bundle, or waiting. No Secret has been read by then. */
-const WITHOUT_SECRETS =
-  /^(?:GitRepository \S+: |(?:GitPolling|Accepted|Stalled|ComparisonError|InvalidSpecError): |\w+ \S+: (?:DependencyNotReady: |no status reported yet$))/
-/** `Kustomization apps: BuildFailed`, `Application apps`, or the name of a bundle. */
-const OBJECT_AND_REASON =
-  /^(?:(?:Kustomization|HelmRelease|SopsSecret) \S+: [A-Za-z]+(?=: |$)|Application \S+(?=: )|[a-z0-9-]+(?=: ))/
+function remedyFor({ reason, message = '' }: EngineStatus, cluster: string): string {
+  // The facts of earlier releases have the reason only in their message.
+  if ((reason ?? /^SopsSecret \S+: (\w+)/.exec(message)?.[1]) === 'OperatorNotRunning')
+    return 'sops-secrets-operator is not running. Check its Deployment and its pod.'
+  return (
+    REMEDIES.find(([pattern]) => pattern.test(message))?.[1](cluster) ??
+    'Fix the manifest named in the error and merge the change.'
+  )
+}
 
 /** An engine's message for a comment. An error from applying can quote a Secret, so only its object and reason remain. */
-export function publicMessage(message: string): string {
-  if (WITHOUT_SECRETS.test(message)) return message
-  const subject = OBJECT_AND_REASON.exec(message)?.[0]
-  if (subject === message) return message
-  return `${subject === undefined ? '' : `${subject}; `}\`slipway status\` shows the message`
+export function publicMessage({ object, reason, message, quotable }: Omit<EngineStatus, 'state'>): string {
+  if (quotable === true && message !== undefined) return message
+  const subject = [object, reason].filter((part) => part !== undefined).join(': ')
+  return `${subject === '' ? '' : `${subject}; `}\`slipway status\` shows the message`
 }
 
 /** {@link engineProblem} for a comment. */
@@ -84,7 +80,7 @@ export function publicEngineProblem(
   cluster: string,
 ): ProblemFields | undefined {
   const problem = engineProblem(engine, status, cluster)
-  return problem && { ...problem, what: cannotApply(engine, publicMessage(status?.message ?? '')) }
+  return problem && { ...problem, what: cannotApply(engine, publicMessage(status ?? {})) }
 }
 
 function cannotApply(engine: EngineName, message: string): string {

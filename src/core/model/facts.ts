@@ -470,8 +470,14 @@ export interface EngineStatus {
   readonly state: 'ready' | 'progressing' | 'failed' | 'unknown'
   /** Commit that is applied, 40 hexadecimal digits. */
   readonly commit?: string
-  /** The engine's message, truncated. Escape it before display. */
+  /** For display only: the object, the reason and the engine's message, truncated. Escape it before display. */
   readonly message?: string
+  /** The unit or source that is not ready, as `objectKey` writes it. Earlier releases report only `message`. */
+  readonly object?: string
+  /** A code such as `BuildFailed` or `DependencyNotReady`. */
+  readonly reason?: string
+  /** `message` is about fetching or waiting, so it cannot quote a Secret and may appear in a comment. */
+  readonly quotable?: boolean
 }
 
 /** True if the host is a member of the cluster or has started to join. */

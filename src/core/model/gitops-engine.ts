@@ -44,6 +44,8 @@ export type EngineFetch =
 export interface DecryptionStatus {
   readonly decrypted: boolean
   readonly commit?: string
+  /** A code for `message`, if the controller gives one. */
+  readonly reason?: string
   readonly message?: string
 }
 
@@ -77,16 +79,6 @@ export interface GitopsEngine<Name = EngineName> {
   readonly watched: (spec: ClusterSpec) => readonly WatchedObject[]
   /** The objects that hold the status of each engine-owned component. `watched` does not show their failures. */
   watchedComponents(components: readonly Component[]): readonly WatchedObject[]
-  /**
-   * Derives the sync status from those objects. It is ready only if all watched objects are ready and no component has
-   * failed.
-   * @param ignored - The names of components that `components` leaves out, and whose failures must not count.
-   */
-  readStatus(
-    objects: readonly KubeObject[],
-    components?: readonly KubeObject[],
-    ignored?: readonly string[],
-  ): EngineStatus
   /**
    * True if the failure persists for minutes, or until a new fetch is requested. The engine retries other failures
    * itself, and a request would only interrupt that retry.

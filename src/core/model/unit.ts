@@ -35,6 +35,8 @@ export interface UnhealthyObject extends Symptom {
 export interface UnitStatus {
   /** Commits whose objects it has applied. */
   readonly applied: readonly string[]
+  /** The last commit that it is known to have applied, also while it fails. Failing that, the one that it has fetched. */
+  readonly commit?: string | undefined
   /** It has applied its own present spec. */
   readonly isCurrent: boolean
   /** It has not finished, but may be waiting for workloads that it has already changed. */
@@ -44,7 +46,13 @@ export interface UnitStatus {
    * object, the hook that failed the sync, the source that cannot provide a release's chart, or else the unit.
    */
   readonly failure?:
-    | { readonly commits: readonly string[]; readonly symptom: Symptom; readonly since?: string | undefined }
+    | {
+        readonly commits: readonly string[]
+        readonly symptom: Symptom
+        readonly since?: string | undefined
+        /** It occurred while the repository was fetched or built, before anything was applied. */
+        readonly isBeforeApply?: boolean | undefined
+      }
     | undefined
   /**
    * The result of the engine's own health checks. It does not affect `applied`. Flux clears it while it checks again, and a
@@ -55,6 +63,8 @@ export interface UnitStatus {
   readonly waiting?: Fault | undefined
   /** A failure of its source or of a dependency, which no commit to this unit causes. */
   readonly obstacle?: Symptom | undefined
+  /** The names of units that it needs. The engine does not wait for them, but fails and retries until they are ready. */
+  readonly needs?: readonly string[] | undefined
   /** Why it applies nothing by itself. */
   readonly paused?: 'Suspended' | 'ManualSync' | undefined
   /** Its workloads are in another cluster. */
@@ -73,7 +83,12 @@ export interface ObservedUnit {
   readonly bundle?: string | undefined
 }
 
-/** Reads an engine's units for the judgement of a rollout. */
+export interface NamedUnit {
+  readonly name: ObjectName
+  readonly status: UnitStatus
+}
+
+/** The only reading of an engine's objects. Rollouts, the engine's status and the health of components derive from it. */
 export interface UnitReader {
   /** The unit that applies Slipway's bundle. */
   readonly root: ObjectName
@@ -81,6 +96,8 @@ export interface UnitReader {
   readonly kinds: Readonly<Record<string, string>>
   related(unit: KubeObject): readonly ObjectQuery[]
   status(observed: ObservedUnit): UnitStatus
+  /** For a unit whose parts fail independently, as a GitRepo's bundles do: its status without their failures, then theirs. */
+  split?(observed: ObservedUnit): readonly [NamedUnit, ...NamedUnit[]]
   /** Finds all Deployments, StatefulSets and DaemonSets that a unit has applied. */
   workloads(observed: ObservedUnit): readonly ObjectQuery[]
 }

@@ -548,6 +548,9 @@ const CurrentFacts = z.strictObject({
           state: z.enum(['ready', 'progressing', 'failed', 'unknown']),
           commit: z.string().max(64).optional(),
           message: z.string().max(1000).optional(),
+          object: z.string().max(600).optional(),
+          reason: z.string().max(63).optional(),
+          quotable: z.boolean().optional(),
         })
         .optional(),
     })

@@ -55,7 +55,7 @@ test("status names a failing unit of the user's, and sync a suspended one", asyn
   onTestFinished(async () => void (await kube.kubectl(['-n', 'default', 'delete', 'kustomization', 'wiki'], '')))
   await expect
     .poll(async () => (await cluster.run('status')).out, PATIENT)
-    .toMatch(/! Kustomization default\/wiki: \w+[^]*apart from what is noted above/)
+    .toMatch(/Flux \S+: failed at \w+: Kustomization default\/wiki: BuildFailed[^]*apart from what is noted above/)
   await apply(unit(true))
   expect(await cluster.run('sync', 'home')).toMatchObject({
     status: 1,

@@ -131,31 +131,6 @@ function leaves(value: unknown, path: readonly string[] = []): readonly string[]
   return Object.entries(value).flatMap(([key, member]) => leaves(member, [...path, key]))
 }
 
-describe('status as the real controllers write it', () => {
-  const objects = (file: string, only: readonly string[]): readonly KubeObject[] =>
-    (JSON.parse(readFileSync(`${VECTORS}/${file}.json`, 'utf8')) as { items: KubeObject[] }).items.filter((item) =>
-      only.includes(item.kind),
-    )
-  test.each([
-    ['flux-ready', flux, 'ready', ''],
-    ['flux-wrong-deploy-key', flux, 'failed', 'unable to authenticate'],
-    ['flux-changed-host-key', flux, 'failed', 'key mismatch'],
-    ['flux-wrong-age-key', flux, 'failed', 'decrypt'],
-    ['flux-invalid-object', flux, 'failed', 'expected string'],
-    ['argocd-synced', argocd, 'ready', ''],
-    ['argocd-broken-kustomization', argocd, 'failed', 'kustomize build'],
-    ['argocd-invalid-object', argocd, 'failed', 'failed to apply'],
-    ['fleet-applied', fleet, 'ready', ''],
-    ['fleet-gitrepo', fleet, 'ready', ''],
-  ] as const)('%s', (file, engine, state, message) => {
-    const status = engine.readStatus(objects(file, ['GitRepository', 'Kustomization', 'Application', 'GitRepo']))
-    expect(status).toMatchObject({ state })
-    expect(status.message ?? '').toContain(message)
-    // A ready status includes its commit.
-    expect(state !== 'ready' || /^[0-9a-f]{40}$/.test(status.commit ?? '')).toBe(true)
-  })
-})
-
 test.each([
   ['flux-ready', 'fetched'],
   ['flux-wrong-deploy-key', 'failed'],

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { engineProblem } from '../../../src/core/gitops/engine-problem.ts'
+import { engineProblem, publicMessage } from '../../../src/core/gitops/engine-problem.ts'
 
 /** Messages as the controllers write them. */
 test.each([
@@ -23,4 +23,18 @@ test.each([
   ['ConfigMap/demo/sops-notes dry-run failed: .data.rev: expected string', /Fix the manifest/],
 ])('the engine error "%.60s…" gets its remedy', (message, remedy) => {
   expect(engineProblem('flux', { state: 'failed', message }, 'home')?.remedy).toMatch(remedy)
+})
+
+test.each([{ reason: 'OperatorNotRunning' }, { message: 'SopsSecret apps/db: OperatorNotRunning' }])(
+  'knows of a stopped operator from the field, and from the facts of an earlier release: %j',
+  (fields) => {
+    expect(engineProblem('argocd', { state: 'failed', ...fields }, 'home')?.remedy).toContain('sops-secrets-operator')
+  },
+)
+
+test('publishes a message only if it is marked as quotable, however it reads', () => {
+  const message = 'GitRepository flux-system: hunter2'
+  expect(publicMessage({ message, quotable: true })).toBe(message)
+  expect(publicMessage({ message })).not.toContain('hunter2')
+  expect(publicMessage({ message, object: 'Bundle a', reason: 'Invalid' })).toMatch(/^Bundle a: Invalid; [^2]*$/)
 })

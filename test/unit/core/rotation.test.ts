@@ -16,6 +16,7 @@ import {
   type RotationEvent,
 } from '../../../src/core/rotation/deploy-key.ts'
 import { sampleSpec } from '../renderers/sample.ts'
+import { statusFrom } from '../../support/engine-status.ts'
 
 const AT = '2026-11-21T12:00:00.000Z'
 const key = (id: string): RecordedKey => ({
@@ -237,7 +238,7 @@ describe('a fetch is confirmed', () => {
     }
     const polled = { lastPollingTriggered: '2026-11-21T12:00:01Z' }
     expect(fleet.readFetch([asked(polled)], stamp)).toEqual({ state: 'fetched' })
-    expect(fleet.readStatus([asked(polled)], [])).toEqual({ state: 'ready', commit })
+    expect(statusFrom(fleet, [asked(polled)], [])).toEqual({ state: 'ready', commit })
     for (const status of [
       { lastPollingTriggered: '2026-11-21T11:59:30Z' },
       { ...polled, observedGeneration: 2 },
@@ -245,7 +246,7 @@ describe('a fetch is confirmed', () => {
       { ...polled, pollingCommit: 'b'.repeat(40) },
     ]) {
       expect(fleet.readFetch([asked(status)], stamp)).toEqual({ state: 'waiting' })
-      expect(fleet.readStatus([asked(status)], [])).toEqual({ state: 'progressing', commit })
+      expect(statusFrom(fleet, [asked(status)], [])).toMatchObject({ state: 'progressing', commit })
     }
     const refused = { conditions: [{ type: 'GitPolling', status: 'False', message: 'no access' }] }
     const earlier = { ...refused, lastPollingTriggered: '2026-11-21T11:59:30Z' }

@@ -3,9 +3,11 @@ import { flux } from '../../../flux/index.ts'
 import { parse } from 'yaml'
 import { argocd } from '../../../argocd/index.ts'
 import { fleet } from '../../../fleet/index.ts'
+import { valueAt } from '../../../src/core/base/records.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { componentsOf } from '../../../templates/components/index.ts'
 import { sampleSpec } from './sample.ts'
+import { statusFrom } from '../../support/engine-status.ts'
 
 const COMMIT = 'c'.repeat(40)
 
@@ -39,20 +41,27 @@ function gitRepo(bundles: readonly { readonly bundleState: string; readonly mess
 const WAITS = { bundleState: 'ErrApplied', message: 'dependent bundle(s) are not ready: [slipway-monitoring]' }
 
 test('Fleet is ready although a component lacks its Secret and another depends on it', () => {
-  const status = fleet.readStatus([
+  const status = statusFrom(fleet, [
     gitRepo([{ bundleState: 'NotReady', message: 'Deployment is not available' }, WAITS]),
   ])
   expect(status).toEqual({ state: 'ready', commit: COMMIT })
 })
 
 test('Fleet fails with the message of a bundle that cannot be applied', () => {
-  const status = fleet.readStatus([gitRepo([WAITS, { bundleState: 'ErrApplied', message: 'cannot unmarshal number' }])])
-  expect(status).toMatchObject({ state: 'failed', message: 'slipway-1: cannot unmarshal number' })
+  const status = statusFrom(fleet, [
+    gitRepo([WAITS, { bundleState: 'ErrApplied', message: 'cannot unmarshal number' }]),
+  ])
+  expect(status).toMatchObject({
+    state: 'failed',
+    object: 'Bundle slipway-1',
+    reason: 'ErrApplied',
+    message: 'Bundle slipway-1: ErrApplied: cannot unmarshal number',
+  })
 })
 
 test('Fleet is not ready until every bundle of the commit is applied', () => {
   for (const repo of [gitRepo([{ bundleState: 'WaitApplied' }]), gitRepo([], { desiredReady: 0, ready: 0 })])
-    expect(fleet.readStatus([repo])).toMatchObject({ state: 'progressing' })
+    expect(statusFrom(fleet, [repo])).toMatchObject({ state: 'progressing' })
 })
 
 test('Fleet is ready once the BundleDeployments are applied, even if the GitRepo counts lag', () => {
@@ -67,7 +76,7 @@ test('Fleet is ready once the BundleDeployments are applied, even if the GitRepo
       conditions: [{ type: 'Deployed', status: message === '' ? 'True' : 'False', message }],
     },
   })
-  const state = (...deployments: readonly KubeObject[]) => fleet.readStatus([gitRepo([])], deployments).state
+  const state = (...deployments: readonly KubeObject[]) => statusFrom(fleet, [gitRepo([])], deployments)?.state
   const waiting = deployment('monitoring-route', { applied: 'old', message: WAITS.message })
   expect(state(deployment('apps', {}), deployment('monitoring', { ready: false }), waiting)).toBe('ready')
   expect(state(deployment('apps', { commit: 'b'.repeat(40) }))).toBe('progressing')
@@ -83,20 +92,26 @@ function application(name: string, status: object): KubeObject {
     components: { 'cert-manager': { issuer: { selfSigned: true }, certificates: [] } },
   }
   const text = argocd.render(spec, componentsOf(spec)).get(`clusters/home/gitops/components/${name}.yaml`)
-  return { ...(parse(text ?? '') as KubeObject), status }
+  const object = parse(text ?? '') as KubeObject
+  const syncResult = { source: valueAt(object, 'spec', 'source') }
+  const { operationState } = status as { operationState?: object }
+  return { ...object, status: { ...status, operationState: operationState && { ...operationState, syncResult } } }
 }
 
 const synced = (health: string) => ({ sync: { status: 'Synced', revision: COMMIT }, health: { status: health } })
 const refused = {
   sync: { status: 'OutOfSync', revision: COMMIT },
   health: { status: 'Missing' },
-  operationState: { phase: 'Running', message: 'one or more objects failed to apply: no endpoints available' },
+  operationState: {
+    phase: 'Running',
+    message: 'one or more objects failed to apply: no endpoints available. Retrying attempt #1',
+  },
 }
 
 test('Argo CD ignores a failing component until its dependencies are healthy', () => {
   const root = { ...application('apps', synced('Healthy')), metadata: { name: 'slipway' } }
   const issuers = application('cert-manager-issuers', refused)
-  const status = (health: string) => argocd.readStatus([root], [application('cert-manager', synced(health)), issuers])
+  const status = (health: string) => statusFrom(argocd, [root], [application('cert-manager', synced(health)), issuers])
   expect(status('Progressing')).toEqual({ state: 'ready', commit: COMMIT })
   expect(status('Healthy')).toMatchObject({ state: 'failed', message: expect.stringContaining('cert-manager-issuers') })
 })
@@ -119,7 +134,7 @@ test.each([
     status: { conditions: [{ type: 'Ready', ...condition }] },
   })
   const release = { status: 'False', reason: 'SourceNotReady', message: `HelmChart 'a/b' is not ready: ${why}` }
-  expect(flux.readStatus([object('Kustomization', { status: 'True' })], [object('HelmRelease', release)]).state).toBe(
+  expect(statusFrom(flux, [object('Kustomization', { status: 'True' })], [object('HelmRelease', release)])?.state).toBe(
     state,
   )
 })
@@ -144,8 +159,8 @@ test.each([
   })
   const apps = kustomization('apps', { status: 'False', reason: 'ReconciliationFailed', message })
   expect(
-    flux.readStatus([kustomization('flux-system', { status: 'True' })], [apps, kustomization('traefik', traefik)]),
-  ).toMatchObject({ state, message: expect.stringContaining(`Kustomization ${named}: `) })
+    statusFrom(flux, [kustomization('flux-system', { status: 'True' })], [apps, kustomization('traefik', traefik)]),
+  ).toMatchObject({ state, object: `Kustomization ${named}` })
 })
 
 /** As kubectl and Helm word it, from k8s.io/cli-runtime. */
@@ -166,11 +181,12 @@ test.each([
   const message = `one or more objects failed to apply, reason: ${reason}. Retrying attempt #3 at 2:04AM.`
   const apps = application('apps', { ...refused, operationState: { phase: 'Running', message } })
   expect(
-    argocd.readStatus(
+    statusFrom(
+      argocd,
       [{ ...application('apps', synced(root)), metadata: { name: 'slipway' } }],
       [apps, application('cert-manager', synced(other))],
     ),
-  ).toMatchObject({ state, message: expect.stringContaining(`Application ${named}: `) })
+  ).toMatchObject({ state, object: `Application argocd/${named}` })
 })
 
 test.each([
@@ -182,9 +198,9 @@ test.each([
   ['field is immutable', [WAITS], 'failed', 'apps'],
 ])("Fleet's apps report %j beside the bundles %j: %s", (message, others, state, named) => {
   const apps = { name: 'slipway-apps', bundleState: 'ErrApplied', message }
-  expect(fleet.readStatus([gitRepo([apps, ...others])])).toMatchObject({
+  expect(statusFrom(fleet, [gitRepo([apps, ...others])])).toMatchObject({
     state,
-    message: expect.stringContaining(`slipway-${named}: `),
+    object: `Bundle slipway-${named}`,
   })
 })
 
@@ -195,5 +211,5 @@ test.each([
   [[], 'failed'],
 ])('a Fleet component lacks a CRD beside the bundles %j: %s', (others, state) => {
   const component = { name: 'slipway-traefik', bundleState: 'ErrApplied', message: NO_MAPPING }
-  expect(fleet.readStatus([gitRepo([component, ...others])]).state).toBe(state)
+  expect(statusFrom(fleet, [gitRepo([component, ...others])])?.state).toBe(state)
 })

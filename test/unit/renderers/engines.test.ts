@@ -244,7 +244,3 @@ test.each([argocd, fleet])('with $name the operator reads the identity from wher
   // If the spec disables SOPS, no identity is delivered even if the runner has one.
   expect(JSON.stringify(engine.credentials(sampleSpec(engine.name), keys))).not.toContain('AGE-SECRET-KEY')
 })
-
-test('the status is unknown without any watched objects', () => {
-  for (const { engine } of ENGINES) expect(engine.readStatus([])).toEqual({ state: 'unknown' })
-})

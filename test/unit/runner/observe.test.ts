@@ -9,11 +9,13 @@ import { sops } from '../../../runner/workflows/diagnose/checks/sops.ts'
 import { componentHealth } from '../../../runner/workflows/observe/components.ts'
 import { readHealth } from '../../../runner/workflows/observe/health.ts'
 import { listPods } from '../../../runner/workflows/observe/pods.ts'
+import { argocd } from '../../../argocd/index.ts'
 import { flux } from '../../../flux/index.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import type { HostFacts } from '../../../src/core/model/facts.ts'
 import { clusterText, parsed } from './vm-site.ts'
 import { kubeadm } from '../../../runner/distributions/kubeadm/index.ts'
+import { statusFrom } from '../../support/engine-status.ts'
 
 const spec = parsed(
   clusterText().replace(
@@ -158,7 +160,9 @@ test('tells degraded, missing and failed components apart', async () => {
 test('a failing workload does not degrade the other components of its namespace', async () => {
   const components = '{ engine: flux }\n  components: { metrics-server: { insecureKubeletTls: true } }'
   const shared = { ...lan, spec: parsed(clusterText().replace('{ engine: flux }', components)) }
-  const release = object('HelmRelease', 'flux-system', 'metrics-server', {})
+  const release = object('HelmRelease', 'flux-system', 'metrics-server', {
+    status: { conditions: [{ type: 'Ready', status: 'True' }] },
+  })
   const degradedBy = async (name: string, labels: object) => {
     const fields = { metadata: { name, namespace: 'kube-system', labels }, spec: { replicas: 1 } }
     const health = await componentHealth(shared, kubeWith(release, object('Deployment', 'kube-system', name, fields)))
@@ -175,17 +179,13 @@ test.each([
   expect(await sops(diagnosis({}, kubeWith(failing('apps', message))))).toMatchObject([{ about: 'SOPS', state }])
 })
 
-test('a missing bundle is a failure that names `slipway render`, but the missing path of a removed component is none', async () => {
+test('a missing bundle is a failure that names `slipway render`', async () => {
   const message =
     'kustomization path not found: stat /tmp/kustomization-1/clusters/home/gitops: no such file or directory'
-  const statusOf = (name: string) =>
-    flux.readStatus([
-      object('Kustomization', 'flux-system', name, {
-        status: { conditions: [{ type: 'Ready', status: 'False', reason: 'ArtifactFailed', message }] },
-      }),
-    ])
-  expect(statusOf('local-path').state).toBe('progressing')
-  const gitops = { engine: 'flux', status: statusOf(flux.watched(spec)[0]!.name) } as const
+  const root = object('Kustomization', 'flux-system', 'flux-system', {
+    status: { conditions: [{ type: 'Ready', status: 'False', reason: 'ArtifactFailed', message }] },
+  })
+  const gitops = { engine: 'flux', status: statusFrom(flux, [root])! } as const
   expect(await engineSync({ ...diagnosis({}, kubeWith()), gitops })).toMatchObject([
     { state: 'problem', remedy: expect.stringContaining('slipway render home') },
   ])
@@ -211,4 +211,13 @@ test('quotes nvidia-smi when the driver does not work', async () => {
   const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
   const broken = { ...diagnosis({ gpu: { devices: ['1c03'] } }), lan: { ...lan, remote } as unknown as Lan }
   expect(await gpus(broken)).toMatchObject([{ state: 'problem', what: expect.stringContaining('version mismatch') }])
+})
+
+test('an Application that is not synced degrades its component, although no workload of it is unready', async () => {
+  const text = clusterText().replace('{ engine: flux }', '{ engine: argocd }\n  components: { local-path: {} }')
+  const status = { sync: { status: 'OutOfSync' }, health: { status: 'Missing' } }
+  const kube = kubeWith(object('Application', 'argocd', 'local-path', { status }))
+  expect(await componentHealth({ ...lan, spec: parsed(text), engine: argocd }, kube)).toContainEqual(
+    expect.objectContaining({ name: 'local-path', state: 'degraded' }),
+  )
 })

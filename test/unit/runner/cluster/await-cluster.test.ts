@@ -182,7 +182,7 @@ test("reports the controller's message if the engine never becomes ready", async
     what: expect.stringContaining("Kustomization root: DependencyNotReady: dependency 'infra' is not ready"),
   })
   const silent = site(flux, () => ({}))
-  await expect(silent.apply()).rejects.toMatchObject({ what: expect.stringContaining('no status reported yet') })
+  await expect(silent.apply()).rejects.toMatchObject({ what: expect.stringContaining('NotReconciled') })
 })
 
 const NO_CRD = 'no matches for kind "Certificate" in version "cert-manager.io/v1"'

@@ -10,6 +10,7 @@ import { systemClock } from '../../../../runner/clients/system-clock.ts'
 import { rotateIdentityLocally } from '../../../../runner/workflows/rotate/local-identity.ts'
 import { decryptFile, encryptFile, parseIdentities } from '../../../../src/secrets/sops/index.ts'
 import { sampleSpec } from '../../renderers/sample.ts'
+import { ENGINE_ROOT, engineAt } from '../../../support/engine-status.ts'
 
 const FILE = 'clusters/home/apps/db.sops.yaml'
 const { signal } = new AbortController()
@@ -50,7 +51,10 @@ async function site() {
   /** Identities that the cluster was given, the newest last. */
   const delivered: string[] = []
   const kube = {
-    get: async () => ({ data: { ageIdentity: Buffer.from(delivered.at(-1) ?? '').toString('base64') } }),
+    get: async ({ kind }: { readonly kind: string }) =>
+      kind === ENGINE_ROOT.kind
+        ? ENGINE_ROOT
+        : { data: { ageIdentity: Buffer.from(delivered.at(-1) ?? '').toString('base64') } },
     apply: async ([secret]: readonly { readonly stringData: { readonly ageIdentity: string } }[]) =>
       void delivered.push(secret?.stringData.ageIdentity ?? ''),
     list: async () => [],
@@ -63,8 +67,7 @@ async function site() {
       credentials: (_: unknown, { ageIdentity }: { readonly ageIdentity: string }) => [
         { metadata: {}, stringData: { ageIdentity } },
       ],
-      watched: () => [],
-      readStatus: () => ({ state: 'ready', commit: 'a'.repeat(40) }),
+      ...engineAt('a'.repeat(40)),
       decryptors: [],
     },
     kube: async () => kube,

@@ -16,6 +16,7 @@ import { decryptFile, encryptFile, inspectFile, parseIdentities } from '../../..
 import { systemClock } from '../../../../runner/clients/system-clock.ts'
 import { componentSettings } from '../../../../templates/components/index.ts'
 import { sampleSpec } from '../../renderers/sample.ts'
+import { ENGINE_ROOT, engineAt } from '../../../support/engine-status.ts'
 
 const MERGED = 'a'.repeat(40)
 const LATER = 'b'.repeat(40)
@@ -65,15 +66,16 @@ test('finishes a rotation whose credential was changed and re-encrypted after th
       },
     },
     engine: {
-      watched: () => [],
-      readStatus: () => ({ state: 'ready', commit: LATER }),
+      ...engineAt(LATER),
       decryptors: [],
     },
     kube: async () => ({
       list: async () => [],
       get: async ({ kind, name }: { readonly kind: string; readonly name: string }) =>
         kind !== 'Secret'
-          ? deployment
+          ? kind === ENGINE_ROOT.kind
+            ? ENGINE_ROOT
+            : deployment
           : name === secret
             ? { data: { password: Buffer.from(live).toString('base64') } }
             : undefined,
@@ -253,14 +255,14 @@ test('waits for the content of its own Secret, whatever the status of any SopsSe
     SopsSecret: sopsSecret('valkey', 'Healthy'),
   }
   const kube = {
-    get: async ({ kind }: { readonly kind: string }) => live[kind],
+    get: async ({ kind }: { readonly kind: string }) => (kind === ENGINE_ROOT.kind ? ENGINE_ROOT : live[kind]),
     list: async (_: string, kind: string) =>
       kind === 'Deployment' ? [deployment] : [sopsSecret('other', 'Reconciliation is suspended')],
     patch: async () => deployment,
   }
   let now = 0
   const clock = { now: () => now, sleep: async (ms: number) => void (now += ms) }
-  const engine = { ...fleet, readStatus: () => ({ state: 'ready', commit: MERGED }) }
+  const engine = { ...fleet, ...engineAt(MERGED) }
   const lan = { spec, keys, clock, engine, kube: async () => kube } as unknown as Lan
   const task = { act: 'restart-readers', id: 'r1', component: 'valkey', commit: MERGED, signal } as const
   const restart = () => rotateCredential({ ...task, mirror: mirror as unknown as GitMirror }, lan)

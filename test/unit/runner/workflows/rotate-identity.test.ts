@@ -16,6 +16,7 @@ import { Problem } from '../../../../src/core/base/problem.ts'
 import { newAgeKey } from '../../../../src/secrets/age.ts'
 import { encryptFile } from '../../../../src/secrets/sops/index.ts'
 import { sampleSpec } from '../../renderers/sample.ts'
+import { ENGINE_ROOT, engineAt } from '../../../support/engine-status.ts'
 
 const FILE = 'clusters/home/secrets/db.sops.yaml'
 const COMMIT = 'a'.repeat(40)
@@ -170,15 +171,14 @@ describe('re-encrypting the repository', () => {
     }
     let asked = false
     const kube = {
-      get: async () => ({ kind: 'GitRepository' }),
+      get: async () => ENGINE_ROOT,
       async list() {
         asked = true
         return [{ kind: 'Kustomization', metadata: { name: 'apps' } }]
       },
     }
     const engine = {
-      watched: () => [{ kind: 'GitRepository' }],
-      readStatus: () => ({ state: 'ready', commit: COMMIT }),
+      ...engineAt(COMMIT),
       decryptors: [{ apiVersion: 'v1', kind: 'Kustomization', read: () => ({ decrypted: true, commit: newer }) }],
     }
     const lan = { spec: sampleSpec('flux'), keys, clock: systemClock, engine, kube: async () => kube } as unknown as Lan
@@ -285,16 +285,18 @@ describe('checkApplied', () => {
       missing: 'Application apps; `slipway status` shows the message',
     })
     // A failed sync counts only for its own commit, because a revert may leave nothing to sync.
+    const hook = { kind: 'Job', name: 'smoke', hookType: 'PostSync', hookPhase: 'Failed', message: 'a hook failed' }
+    const missing = 'Application argocd/slipway: HookFailed; `slipway status` shows the message'
     const failed = (revision: string, status = 'Synced') =>
       application('slipway', merged, 'Application', {
         status: {
           sync: { status, revision: merged },
-          operationState: { phase: 'Failed', message: 'a hook failed', syncResult: { revision } },
+          operationState: { phase: 'Failed', syncResult: { revision, source: root.spec.source, resources: [hook] } },
         },
       })
     expect(await look(argocd, [failed(before)])).toEqual({ applied: merged })
-    expect(await look(argocd, [failed(merged)])).toEqual({ missing: '`slipway status` shows the message' })
-    expect(await look(argocd, [failed(before, 'OutOfSync')])).toEqual({ missing: '`slipway status` shows the message' })
+    expect(await look(argocd, [failed(merged)])).toEqual({ missing })
+    expect(await look(argocd, [failed(before, 'OutOfSync')])).toEqual({ missing })
   })
 })
 
@@ -329,14 +331,17 @@ describe('the SopsSecrets in the cluster', () => {
           Pod: [{ metadata: { name: 'operator' } }],
         })[kind] ?? [],
       patch: async (pod: object, patch: object) => refreshed.push({ ...pod, ...patch, identities: cluster.identities }),
-      get: async () => ({ data: { keys: Buffer.from(cluster.identities).toString('base64') } }),
+      get: async ({ kind }: { readonly kind: string }) =>
+        kind === ENGINE_ROOT.kind
+          ? ENGINE_ROOT
+          : { data: { keys: Buffer.from(cluster.identities).toString('base64') } },
       async apply([secret]: readonly { readonly stringData: { readonly keys: string } }[]) {
         cluster.identities = secret!.stringData.keys
       },
     }
     const engine = {
       ...argocd,
-      readStatus: () => ({ state: 'ready', commit: COMMIT }),
+      ...engineAt(COMMIT),
       credentials: (_: unknown, { ageIdentity }: { readonly ageIdentity: string }) => [
         { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'sops-age' }, stringData: { keys: ageIdentity } },
       ],
