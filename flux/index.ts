@@ -41,12 +41,25 @@ export const flux: GitopsEngine = {
     })),
 }
 
+/**
+ * Without this gate, a fix waits until the health check of the broken commit times out. An unknown gate stops a controller;
+ * both know this one since Flux 2.8. helm-controller's `DefaultToRetryOnFailure` stays off, because it overrides the
+ * `remediation` of the user's releases.
+ * @see fluxcd/helm-controller, internal/features/features.go, and api/v2/helmrelease_types.go (GetRetry)
+ */
+const CANCEL_HEALTH_CHECKS = ['--feature-gates=CancelHealthCheckOnNewRevision=true']
+
 function install(spec: ClusterSpec): Component {
-  const { version } = spec.gitops
+  const { version, cancelHealthChecks = true } = spec.gitops
+  const url = `https://github.com/fluxcd/flux2/releases/download/v${version}/install.yaml`
+  const flags = {
+    'Deployment/kustomize-controller': CANCEL_HEALTH_CHECKS,
+    'Deployment/helm-controller': CANCEL_HEALTH_CHECKS,
+  }
   return {
     name: 'flux',
     namespace: NAMESPACE,
-    source: { from: 'url', url: `https://github.com/fluxcd/flux2/releases/download/v${version}/install.yaml`, version },
+    source: { from: 'url', url, version, ...(cancelHealthChecks && { flags }) },
     waitsFor: [],
     owner: 'runner',
     stateful: false,

@@ -13,7 +13,7 @@ import { ChartRepositories } from './charts/repositories.ts'
 import type { Dial } from './https-agent.ts'
 import type { LanKeys } from '../state/keys.ts'
 import type { Sources } from './sources.ts'
-import { patchObjects } from '../../src/core/gitops/values.ts'
+import { addFlags, patchObjects } from '../../src/core/gitops/values.ts'
 
 type Mirrors = Readonly<Record<string, string>>
 
@@ -94,7 +94,7 @@ export function fetchedSources(
           const bytes = await downloading(from, mirrors.manifests, signal, (client) => client.get(from))
           let objects = manifestObjects(decode(pinned(source.url, from, bytes), from), from)
           for (const patches of source.patches ?? []) objects = patchObjects(objects, patches, component.name)
-          return objects
+          return addFlags(objects, source.flags)
         }
         case 'chart': {
           const input = { release: component.name, namespace: component.namespace, values: source.values }

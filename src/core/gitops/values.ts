@@ -1,6 +1,6 @@
 import { canonical } from '../base/canonical.ts'
-import { getOwn, isRecord } from '../base/records.ts'
-import type { Component, KubeObject } from '../model/component.ts'
+import { getOwn, isRecord, listAt, textAt } from '../base/records.ts'
+import type { Component, KubeObject, UrlSource } from '../model/component.ts'
 import { Problem } from '../base/problem.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
 import type { Values } from '../spec/document/values.ts'
@@ -57,6 +57,24 @@ export function patchObjects(objects: readonly KubeObject[], patches: Values, ow
 }
 
 const MAX_SUGGESTIONS = 20
+
+/** Puts flags before the arguments of each named workload's first container, so that a flag of the user's own wins. */
+export function addFlags(objects: readonly KubeObject[], flags: UrlSource['flags'] = {}): readonly KubeObject[] {
+  return objects.map((object) => {
+    const added = getOwn(flags, keyOf(object))
+    const [first] = listAt(object, 'spec', 'template', 'spec', 'containers')
+    if (added === undefined || first === undefined) return object
+    const containers = [{ name: textAt(first, 'name'), args: [...added, ...listAt(first, 'args')] }]
+    return applyPatch(object, { spec: { template: { spec: { containers } } } }) as KubeObject
+  })
+}
+
+/** The component as it was before it had flags. */
+export function withoutFlags(component: Component): Component {
+  if (component.source.from !== 'url') return component
+  const { flags: _, ...source } = component.source
+  return { ...component, source }
+}
 
 /** A JSON merge patch, except that lists of named entries, such as containers and variables, are merged by name. */
 function applyPatch(base: unknown, patch: unknown): unknown {

@@ -46,6 +46,8 @@ export interface UrlSource {
   readonly version: string
   /** Applied in order after the download. Only the runner does that, so its components alone have patches. */
   readonly patches?: readonly Values[]
+  /** Flags for the first container of a workload, by `Kind/name`. They are added after `patches`, which replace a list. */
+  readonly flags?: Readonly<Record<string, readonly string[]>>
 }
 
 /** Objects that Slipway renders into the bundle. */

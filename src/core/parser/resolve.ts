@@ -341,6 +341,8 @@ function resolveGitops(
     secrets: input.secrets,
     ...(input.values && { values: input.values }),
     ...(input.engine === 'flux' && input.postBuild && { postBuild: input.postBuild }),
+    ...(input.engine === 'flux' &&
+      input.cancelHealthChecks !== undefined && { cancelHealthChecks: input.cancelHealthChecks }),
     ...(Object.values(argocd).some((value) => value !== undefined) && { argocd }),
   }
 }

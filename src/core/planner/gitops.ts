@@ -7,7 +7,7 @@ import { type ClusterContext, isMember, type PlanContext } from '../planning/con
 import { kubernetesVersionOf, runnerComponents, sourceMirrors } from './component.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { initIds } from './nodes.ts'
-import { describeValues } from '../gitops/values.ts'
+import { describeValues, withoutFlags } from '../gitops/values.ts'
 
 /** Registers the deploy key, installs the engine and points it at the repository. */
 export function planGitops(context: ClusterContext, draft: PlanDraft, firstJoin: readonly StepId[] = []): void {
@@ -35,7 +35,10 @@ export function planGitops(context: ClusterContext, draft: PlanDraft, firstJoin:
   const version = host === undefined ? gitops.version : `${host.name}-${versionOf(host)}`
   const componentsDigest = digest(install)
   const engine = `install-engine/${gitops.engine}`
-  if (observed?.engine !== gitops.engine || observed.installedDigest !== componentsDigest)
+  // An engine from before the flags gets them when the spec asks, or with its next update, because they restart it.
+  const earlierDigests = gitops.cancelHealthChecks === undefined ? [digest(install.map(withoutFlags))] : []
+  const isInstalled = [componentsDigest, ...earlierDigests].includes(observed?.installedDigest ?? '')
+  if (observed?.engine !== gitops.engine || !isInstalled)
     draft.add({
       id: engine,
       step: {

@@ -226,6 +226,8 @@ export interface Gitops {
   readonly secrets: { readonly sops: boolean; readonly separate?: boolean | undefined }
   readonly values?: Values | undefined
   readonly postBuild?: PostBuild | undefined
+  /** Flux only. Absent unless the file sets it. */
+  readonly cancelHealthChecks?: boolean | undefined
   /** Absent unless the file sets one of these. `interval` is repeated here because Argo CD has its own default. */
   readonly argocd?: {
     readonly project?: string | undefined

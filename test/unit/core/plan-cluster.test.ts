@@ -83,6 +83,27 @@ describe('a new cluster', () => {
     ])
   })
 
+  test('leaves a Flux without the gate that cancels health checks alone, until the spec asks for it', () => {
+    const specWith = (cancelHealthChecks: boolean) => homeSpec({ gitops: { ...homeSpec().gitops, cancelHealthChecks } })
+    const [earlier, current] = [running(specWith(false)), running(homeSpec())]
+    const url = 'https://github.com/fluxcd/flux2/releases/download/v2.9.4/install.yaml'
+    const source = { from: 'url', url, version: '2.9.4' }
+    const released = {
+      name: 'flux',
+      namespace: 'flux-system',
+      source,
+      waitsFor: [],
+      owner: 'runner',
+      stateful: false,
+      secrets: [],
+    }
+    expect(earlier.gitops?.installedDigest).toBe(digest([released]))
+    expect(ids(planOf(homeSpec(), earlier))).toEqual([])
+    expect(ids(planOf(specWith(true), earlier))).toContain('install-engine/flux')
+    expect(ids(planOf(specWith(true), current))).toEqual([])
+    expect(ids(planOf(specWith(false), current))).toContain('install-engine/flux')
+  })
+
   test('joins workers in parallel, and installs the engine after the CNI and a worker', () => {
     expect(after(plan, 'join-node/w-1')).toEqual(['init-control-plane/cp-1', 'prepare-host/w-1'])
     expect(after(plan, 'join-node/w-2')).toEqual(['init-control-plane/cp-1', 'prepare-host/w-2'])

@@ -9,7 +9,8 @@ import type { Component } from '../../../src/core/model/component.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import { describeUnchangedSpec, valuesSection } from '../../../src/core/report/bundle-causes.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
-import { patchObjects, valuesChanges } from '../../../src/core/gitops/values.ts'
+import { ADDONS } from '../../../src/core/catalog/catalog.ts'
+import { addFlags, patchObjects, valuesChanges } from '../../../src/core/gitops/values.ts'
 import { componentCharts, componentSettings } from '../../../templates/components/index.ts'
 import { homeWith, parse, specWith } from '../core/spec/home.ts'
 import { applied } from '../core/plan-spec.ts'
@@ -351,4 +352,37 @@ test('Cilium is configured for the Tailscale operator, but a running one is not 
     'network: { cni: { kind: cilium, values: { socketLB: { hostNamespaceOnly: true } } } }\ncomponents: { tailscale-operator: {} }',
   )
   expect(planWithFacts(optedIn, facts).plan?.steps.map(({ id }) => id)).toContain('apply-component/cilium')
+})
+
+describe("Flux's gate that cancels health checks", () => {
+  const GATE = '--feature-gates=CancelHealthCheckOnNewRevision=true'
+  const deployment = (name: string, ...args: readonly string[]) => ({
+    apiVersion: 'apps/v1',
+    kind: 'Deployment',
+    metadata: { name },
+    spec: { template: { spec: { containers: [{ name: 'manager', image: name, args }, { name: 'sidecar' }] } } },
+  })
+  const own = '--feature-gates=CancelHealthCheckOnNewRevision=false'
+  const upstream = [
+    deployment('kustomize-controller', own),
+    deployment('helm-controller'),
+    deployment('source-controller'),
+  ]
+  const installed = (gitops: string) => {
+    const [{ source } = {}] = blueprint(specWith(`gitops: ${gitops}`)).engine.install
+    return source?.from === 'url' ? addFlags(upstream, source.flags) : []
+  }
+
+  test("goes to the two controllers that know it, before the user's own flags", () => {
+    expect(installed('{ engine: flux }')).toEqual([
+      deployment('kustomize-controller', GATE, own),
+      deployment('helm-controller', GATE),
+      deployment('source-controller'),
+    ])
+    expect(installed('{ engine: flux, cancelHealthChecks: false }')).toEqual(upstream)
+  })
+
+  test('is known to every version that a spec may choose', () => {
+    expect(ADDONS.flux.filter(({ version }) => /^2\.[0-7]\./.test(version))).toEqual([])
+  })
 })

@@ -38,7 +38,17 @@ export function withoutHostFields(source: SourceText): {
 }
 
 /** The settings of an engine that Slipway installs. */
-const MANAGED_FIELDS = ['version', 'values', 'apps', 'interval', 'keyType', 'secrets', 'project', 'domain']
+const MANAGED_FIELDS = [
+  'version',
+  'values',
+  'apps',
+  'interval',
+  'keyType',
+  'secrets',
+  'project',
+  'domain',
+  'cancelHealthChecks',
+]
 const FLUX_FIELDS = ['source', 'decryptionSecret']
 
 /** A field without effect suggests that the user expects Slipway to change their engine, so it is reported. */

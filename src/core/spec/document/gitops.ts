@@ -127,6 +127,12 @@ const flux = z.strictObject({
   engine: z.literal('flux').describe('Flux.'),
   ...common,
   postBuild: postBuild.optional(),
+  cancelHealthChecks: z
+    .boolean()
+    .optional()
+    .describe(
+      'Apply a new commit at once, even while the health check of the last one is running. On by default, but a Flux that Slipway 0.3 or earlier installed needs `true` until its next update. A change restarts kustomize-controller and helm-controller.',
+    ),
   values: manifestPatches,
 })
 

@@ -69,6 +69,24 @@ test('downloads a manifest from the mirror and pins it under its upstream URL', 
   expect(await here.objects(flux)).toEqual(objects)
 })
 
+test("adds flags after the user's patches, which replace a list", async () => {
+  await using here = await site()
+  const key = 'Deployment/helm-controller'
+  const patch = { spec: { template: { spec: { containers: [{ name: 'manager', args: ['--own'] }] } } } }
+  const source = {
+    from: 'url',
+    url: FLUX,
+    version: '2.9.4',
+    patches: [{ [key]: patch }],
+    flags: { [key]: ['--ours'] },
+  } as const
+  const objects = await here.objects(component(source))
+  expect(objects.find(({ kind, metadata }) => `${kind}/${metadata.name}` === key)).toHaveProperty(
+    'spec.template.spec.containers.0.args',
+    ['--ours', '--own'],
+  )
+})
+
 test('rejects changed content at a pinned URL', async () => {
   await using here = await site()
   await here.objects(flux)
