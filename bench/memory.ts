@@ -11,12 +11,14 @@ import { goal } from './measure.ts'
 
 const GOAL_MB = 200
 
-/** Includes a poll of the forge, and gives V8 time to return memory. */
+/** Includes a poll of the forge. */
 const IDLE_SECONDS = 30
+/** V8 keeps freed pages until its memory reducer runs, which can be 100 seconds after the last major collection. */
+const SETTLED_SECONDS = 180
 
 /** Prints the resident memory of the bundled `slipway up` when it is idle, before and after it builds a cluster. */
 export async function benchMemory(): Promise<void> {
-  console.log(`resident memory of the bundled \`slipway up\`, idle for ${IDLE_SECONDS} s`)
+  console.log('resident memory of the bundled `slipway up` when idle')
   await using cleanup = new AsyncDisposableStack()
   const directory = mkdtempSync(join(tmpdir(), 'slipway-bench-'))
   cleanup.defer(() => rmSync(directory, { recursive: true, force: true }))
@@ -24,15 +26,16 @@ export async function benchMemory(): Promise<void> {
   await bundle(join(directory, 'dist'))
   const site = cleanup.use(await siteWithApp({}, (settings) => upProcess(directory, settings)))
 
-  const report = async (when: string): Promise<void> => {
-    await sleep(IDLE_SECONDS * 1_000)
+  const report = async (when: string, waitSeconds: number): Promise<void> => {
+    await sleep(waitSeconds * 1_000)
     const [resident, peak] = [site.serving.megabytes('VmRSS'), site.serving.megabytes('VmHWM')]
     console.log(`  ${when}: ${resident} MB ${goal(`under ${GOAL_MB}`, resident < GOAL_MB)}, peak ${peak} MB`)
   }
-  await report('after the start')
+  await report(`${IDLE_SECONDS} s after the start`, IDLE_SECONDS)
   const comment = await site.run(await site.mergedPullRequest({ [FILE]: site.spec }))
   if (!comment.includes('`home`: done')) throw new Error(`the cluster was not built:\n${comment}`)
-  await report('after building three nodes')
+  await report(`${IDLE_SECONDS} s after building three nodes`, IDLE_SECONDS)
+  await report(`${SETTLED_SECONDS} s after it`, SETTLED_SECONDS - IDLE_SECONDS)
 }
 
 /** Runs the package in `directory` with the default settings, apart from the forge, the port and the admin token. */

@@ -18,6 +18,10 @@ export async function bundle(directory: string): Promise<Metafile> {
     platform: 'node',
     target: 'node24',
     metafile: true,
+    // V8 keeps each loaded chunk's source in memory, at two bytes a character if any comment has one beyond Latin-1.
+    // Names stay, for stack traces.
+    minifyWhitespace: true,
+    lineLimit: 200,
     logLevel: 'warning',
     // Optional native add-ons of ssh2, which falls back to JavaScript without them, and Ink's optional debugger.
     external: ['cpu-features', '*.node', '*/devtools.js'],

@@ -1,5 +1,5 @@
 import { Webhooks } from '@octokit/webhooks'
-import { Probot } from 'probot'
+import type { Probot } from 'probot'
 import { tryJson } from '../../core/base/json.ts'
 import { isRecord } from '../../core/base/records.ts'
 import type { ForgeEvent, ForgeWebhooks } from '../../ports/forge.ts'
@@ -16,11 +16,13 @@ export function githubWebhooks({ apiUrl, webhookSecrets }: GithubConfig): ForgeW
   const verifiers = webhookSecrets.map((secret) => new Webhooks({ secret }))
   // Keyed by payload, because a redelivery has the same id and may arrive at the same time.
   const events = new WeakMap<object, ForgeEvent>()
-  let probot: Probot | undefined
+  let probot: Promise<Probot> | undefined
 
-  function createProbot(): Probot {
+  async function createProbot(): Promise<Probot> {
+    // An app that polls receives no webhook, and saves the memory.
+    const library = await import('probot')
     // The handlers call no API. With the App's key instead of a token, Probot would build a client for every delivery.
-    const app = new Probot({ githubToken: 'unused', baseUrl: apiUrl, logLevel: 'fatal' })
+    const app = new library.Probot({ githubToken: 'unused', baseUrl: apiUrl, logLevel: 'fatal' })
     registerHandlers(app, (payload, event) => void events.set(payload, event))
     return app
   }
@@ -42,7 +44,7 @@ export function githubWebhooks({ apiUrl, webhookSecrets }: GithubConfig): ForgeW
       if (name === undefined || !isRecord(payload)) return { kind: 'ignored', delivery }
       probot ??= createProbot()
       // The handlers validate the fields that they read.
-      await probot.receive({ id: delivery, name, payload } as Delivery)
+      await (await probot).receive({ id: delivery, name, payload } as Delivery)
       const event = events.get(payload)
       return event === undefined ? { kind: 'ignored', delivery } : { kind: 'event', event }
     },
