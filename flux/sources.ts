@@ -59,3 +59,12 @@ export function chartFailure(sources: readonly KubeObject[]): UnitStatus['failur
   }
   return undefined
 }
+
+/** The OCIRepository whose present artifact is the chart that a release runs. */
+export function installedSource(release: KubeObject, sources: readonly KubeObject[]): string | undefined {
+  const digest = textAt(valueAt(release, 'status', 'history', 0), 'ociDigest')
+  const source = sources.find(
+    (one) => isObserved(one) && textAt(one, 'status', 'artifact', 'revision').endsWith(digest),
+  )
+  return digest === '' ? undefined : source && keyOf(source)
+}

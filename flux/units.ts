@@ -9,7 +9,7 @@ import type { ObservedUnit, UnhealthyObject, UnitReader, UnitStatus } from '../s
 import { currentCondition, isInProgress } from './conditions.ts'
 import { unhealthyObjectsIn } from './health-check.ts'
 import { NAMESPACE, SYNC } from './objects.ts'
-import { chartFailure, fetchFailure, sourcesOf } from './sources.ts'
+import { chartFailure, fetchFailure, installedSource, sourcesOf } from './sources.ts'
 
 /** The timeout of a chart's installation. A dependency may take that long. */
 const DEPENDENCY_MS = 10 * MINUTE_MS
@@ -121,6 +121,7 @@ function releaseStatus({ unit: release, related }: ObservedUnit): UnitStatus {
     unhealthy: hasFailed ? unhealthyObjectsIn(error.message, []) : undefined,
     obstacle: awaitedDependency(release, ready),
     paused: isSuspended(release) ? 'Suspended' : undefined,
+    installedFrom: installedSource(release, related),
     deployedAt: textAt(records(valueAt(release, 'status', 'history'))[0], 'lastDeployed') || undefined,
   }
 }

@@ -1,7 +1,7 @@
 import { engineOf } from '../../src/blueprint/engines.ts'
 import { instantAt } from '../../src/core/base/instant.ts'
 import { Problem } from '../../src/core/base/problem.ts'
-import { NO_MEMORY, type WatchMemory } from '../../src/core/health/judge.ts'
+import { NO_MEMORY, type WatchMemory } from '../../src/core/health/judgement/watch-memory.ts'
 import type { EngineFetch, FetchRequest } from '../../src/core/model/gitops-engine.ts'
 import {
   type Fault,

@@ -43,6 +43,8 @@ export interface PodState {
   readonly createdAt?: number
   /** Labels of the Deployment. */
   readonly labels?: Readonly<Record<string, string>>
+  /** A ConfigMap that it mounts. */
+  readonly mounts?: string
 }
 
 export const waiting = (reason: string, restartCount = 0, message = ''): PodState => ({
@@ -64,9 +66,14 @@ export function watchedCluster() {
     return found
   }
   const kube: Pick<KubeApi, 'get' | 'list'> = {
-    get: async ({ kind, namespace, name }) => respond([objects.get(`${kind} ${namespace}/${name}`) ?? []].flat())[0],
+    get: async ({ kind, namespace, name }) =>
+      respond([objects.get(`${kind} ${namespace ?? ''}/${name}`) ?? []].flat())[0],
     async list(_, kind, { namespace, labelSelector } = {}) {
-      const labels = labelSelector?.split(',').map((pair) => pair.split('=')) ?? []
+      const labels =
+        labelSelector
+          ?.split(',')
+          .filter(Boolean)
+          .map((pair) => pair.split('=')) ?? []
       const matches = ({ metadata }: KubeObject): boolean =>
         (namespace ?? metadata.namespace) === metadata.namespace &&
         labels.every(([key = '', value]) => metadata.labels?.[key] === value)
@@ -83,6 +90,7 @@ export function watchedCluster() {
     kube: kube as KubeApi,
     cost,
     put,
+    remove: (key: string) => void objects.delete(key),
     applied(number: number, spec: Fields = {}): void {
       kustomization({ lastAppliedRevision: revision(number), conditions: [{ type: 'Ready', status: 'True' }] }, spec)
     },
@@ -105,7 +113,7 @@ export function watchedCluster() {
       })
     },
     /** A Deployment with one new pod. Until that is ready, the pod of the previous ReplicaSet keeps it available. */
-    deployment(name: string, { container, createdAt = START, labels }: PodState = {}): void {
+    deployment(name: string, { container, createdAt = START, labels, mounts }: PodState = {}): void {
       const isReady = container?.['ready'] !== false
       const revised = (number: number) => ({ annotations: { 'deployment.kubernetes.io/revision': String(number) } })
       const owned = (kind: string, owner: string) => ({
@@ -122,7 +130,11 @@ export function watchedCluster() {
         })
       put('apps/v1', 'Deployment', `default/${name}`, {
         metadata: { ...revised(2), labels },
-        spec: { replicas: 1, selector: { matchLabels: { app: name } } },
+        spec: {
+          replicas: 1,
+          selector: { matchLabels: { app: name } },
+          template: { spec: { volumes: mounts && [{ configMap: { name: mounts } }] } },
+        },
         status: { observedGeneration: 1, replicas: isReady ? 1 : 2, updatedReplicas: 1, availableReplicas: 1 },
       })
       for (const number of [1, 2])

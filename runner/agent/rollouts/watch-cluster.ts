@@ -1,6 +1,6 @@
 import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { messageOf, Problem } from '../../../src/core/base/problem.ts'
-import type { WatchMemory } from '../../../src/core/health/judge.ts'
+import type { WatchMemory } from '../../../src/core/health/judgement/watch-memory.ts'
 import { type Rollout, ROLLOUT_LIMITS, type RolloutResult, SETTLING_MS } from '../../../src/core/model/rollout.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import { type Clock, monotonicNow } from '../../../src/ports/clock.ts'
@@ -111,8 +111,9 @@ export function watchCluster(runner: WatchDependencies, { repository, cluster }:
         // Time in which the pods were not seen is no settling time.
         memories = new Map([...memories].map(([commit, memory]) => [commit, { ...memory, ready: undefined }]))
         const result = resultOfError(error, monotonicNow(clock) - outage.since)
-        const open = rollouts.filter((one) => ['watching', 'unknown', undefined].includes(one.result?.state))
-        return new Map(open.map((one) => [one.commit, result.state === 'watching' ? (one.result ?? result) : result]))
+        return new Map(
+          rollouts.map((one) => [one.commit, result.state === 'watching' ? (one.result ?? result) : result]),
+        )
       }
     },
   }

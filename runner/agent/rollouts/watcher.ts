@@ -1,5 +1,5 @@
-import { canonical } from '../../../src/core/base/canonical.ts'
 import { messageOf } from '../../../src/core/base/problem.ts'
+import { replaces } from '../../../src/core/health/standing.ts'
 import type { Rollout, RolloutResult } from '../../../src/core/model/rollout.ts'
 import {
   MAX_WATCHED_ROLLOUTS,
@@ -91,7 +91,7 @@ export function startRolloutWatcher(
     for (const [commit, result] of await one.watch.round(rollouts)) {
       // The app may have kept another result than the last report. Repeating that would change nothing.
       const known = one.results.get(commit)?.result ?? rollouts.find((rollout) => rollout.commit === commit)?.result
-      if (known === undefined || summary(known) !== summary(result)) one.results.set(commit, { result, isSent: false })
+      if (replaces(known, result)) one.results.set(commit, { result, isSent: false })
       if (known?.state === 'failed' && result.state === 'healthy')
         recovered.push({ repository: one.cluster.repository, cluster: one.cluster.cluster })
     }
@@ -153,13 +153,4 @@ function withOwnResults({ cluster, results }: Watched): readonly Rollout[] {
     const own = results.get(rollout.commit)
     return own === undefined || own.isSent ? rollout : { ...rollout, result: own.result }
   })
-}
-
-/** Every report costs the app a write, so counts and messages alone are not worth one. */
-function summary({ state, faults, cause, by }: RolloutResult): string {
-  const awaited = faults.map(({ object, reason }) => [object, reason])
-  // After a timeout, the app keeps what was awaited and ignores `watching`.
-  return canonical(
-    cause === 'timeout' || state === 'watching' ? [awaited] : [awaited, state, cause ?? null, by ?? null],
-  )
 }

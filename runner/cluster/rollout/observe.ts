@@ -1,13 +1,10 @@
 import { engineOf } from '../../../src/blueprint/engines.ts'
 import { getOwn } from '../../../src/core/base/records.ts'
-import { SOPS_OPERATOR_KIND } from '../../../src/core/gitops/sops-operator.ts'
-import type { RolloutObservation, UnitObservation } from '../../../src/core/health/blame.ts'
-import { type Judgement, judgeRollouts, NO_MEMORY, type WatchMemory } from '../../../src/core/health/judge.ts'
-import { commitsOf, unitPhase } from '../../../src/core/health/progress.ts'
-import { sopsSecretSymptom } from '../../../src/core/health/sops-secret.ts'
-import { removedLater } from '../../../src/core/health/successors.ts'
-import { keyOf, WORKLOAD_KINDS, workloadHealth } from '../../../src/core/health/workload.ts'
-import type { KubeObject } from '../../../src/core/model/component.ts'
+import { type Judgement, judgeRollouts } from '../../../src/core/health/judgement/judge.ts'
+import type { RolloutObservation, UnitObservation } from '../../../src/core/health/judgement/observation.ts'
+import { commitsOf, unitKey, unitPhase } from '../../../src/core/health/judgement/progress.ts'
+import { NO_MEMORY, type Round } from '../../../src/core/health/judgement/watch-memory.ts'
+import type { ObjectHealth } from '../../../src/core/health/object-health.ts'
 import {
   type ObjectName,
   objectKey,
@@ -15,19 +12,15 @@ import {
   type ScopeObject,
   type ScopeUnit,
 } from '../../../src/core/model/rollout.ts'
-import type { ObjectQuery, ObservedUnit, UnitReader } from '../../../src/core/model/unit.ts'
-import type { ClusterReader } from './reader.ts'
+import type { ObservedUnit, UnitReader } from '../../../src/core/model/unit.ts'
+import { findReaders, isWorkload, readOther, readWorkloads } from './read-changed.ts'
+import { type ClusterReader, findAll } from './reader.ts'
 
-export interface RolloutRound {
+export interface RolloutRound extends Omit<Round, 'monotonicNow'> {
   readonly reader: ClusterReader
   readonly isAncestor: (ancestor: string, commit: string) => Promise<boolean>
-  /** By commit. */
-  readonly memories: ReadonlyMap<string, WatchMemory>
-  /** Epoch milliseconds, to compare with the timestamps of objects. */
-  readonly now: number
-  /** Measures the grace periods and the settling time. */
-  readonly monotonicNow: number
-  readonly settlingMs: number
+  /** A simulated clock never steps, so its `now` serves for both. */
+  readonly monotonicNow?: number
 }
 
 /**
@@ -50,7 +43,13 @@ export async function watchRollouts(
     }
     observations.push({ rollout, units })
   }
-  return judgeRollouts(observations, { ...round, now: round.monotonicNow })
+  return judgeRollouts(observations, { ...round, monotonicNow: round.monotonicNow ?? round.now })
+}
+
+/** The objects that later rollouts have removed, and that none has added again. */
+function removedLater(later: readonly Rollout[]): ReadonlySet<string> {
+  const last = new Map(later.flatMap(({ scope }) => scope.objects).map((one) => [objectKey(one), one.removed]))
+  return new Set([...last].filter(([, removed]) => removed).map(([key]) => key))
 }
 
 /** `undefined` if the unit does not exist. */
@@ -62,12 +61,6 @@ export async function readUnit(
   const apiVersion = getOwn(units.kinds, kind)
   const [unit] = apiVersion === undefined ? [] : await reader.find({ apiVersion, kind, namespace, name })
   return unit && { unit, related: await findAll(reader, units.related(unit)), bundle }
-}
-
-async function findAll(reader: ClusterReader, queries: readonly ObjectQuery[]): Promise<readonly KubeObject[]> {
-  const found: KubeObject[] = []
-  for (const query of queries) found.push(...(await reader.find(query)))
-  return found
 }
 
 async function observeUnit(
@@ -83,31 +76,21 @@ async function observeUnit(
   const including = new Set<string>()
   for (const commit of unit.followsGit ? commitsOf(status) : [])
     if (await round.isAncestor(rollout.commit, commit)) including.add(commit)
-  const { applied } = round.memories.get(rollout.commit) ?? NO_MEMORY
-  const phase = unitPhase(unit, status, { rollout, including, applied })
+  const memory = round.memories.get(rollout.commit) ?? NO_MEMORY
+  const phase = unitPhase(unit, status, { rollout, including, applied: memory.applied })
   if (observed === undefined || status?.isRemote || (phase !== 'applied' && phase !== 'installing'))
-    return { unit, status, phase, workloads: [], others: [] }
+    return { unit, status, phase, workloads: [], others: [], unhealthy: [] }
 
-  const named = (kinds: readonly string[], apiVersion: string): readonly (ObjectName & ObjectQuery)[] =>
-    objects
-      .filter(({ kind }) => kinds.includes(kind))
-      .map(({ kind, namespace, name }) => ({ apiVersion, kind, namespace, name }))
-  const expected = {
-    workloads: named(WORKLOAD_KINDS, 'apps/v1'),
-    secrets: named([SOPS_OPERATOR_KIND.kind], SOPS_OPERATOR_KIND.apiVersion),
-  }
-  const live = await findAll(reader, [...expected.workloads, ...(unit.opaque ? units.workloads(observed) : [])])
-  const workloads = []
-  for (const workload of new Map(live.map((one) => [keyOf(one), one])).values())
-    workloads.push(workloadHealth(await reader.observe(workload), now))
-  const secrets = await findAll(reader, expected.secrets)
-  const operators = secrets.length === 0 ? [] : await reader.sopsOperators()
-  const existing = new Set([...live, ...secrets].map(keyOf))
-  const missing = [...expected.workloads, ...expected.secrets].map(objectKey).filter((key) => !existing.has(key))
-  const others = [
-    ...secrets.map((secret) => ({ symptom: sopsSecretSymptom(secret, operators) })),
-    // The name in Git may not be the one in the cluster, so this is never certain.
-    ...missing.map((object) => ({ symptom: { object, reason: 'NotFound', graceMs: Infinity } })),
-  ]
-  return { unit, status, phase, workloads, others }
+  const unhealthy = (status?.unhealthy ?? []).filter(
+    ({ commits }) => !unit.followsGit || commits.length === 0 || commits.some((commit) => including.has(commit)),
+  )
+  // A unit's own manifest is judged by what the unit reports.
+  const own = objects.filter((one) => !rollout.scope.units.some((other) => objectKey(other) === objectKey(one)))
+  const readers = memory.readers?.get(unitKey(unit)) ?? (await findReaders(own, reader))
+  const ofUnit = await findAll(reader, unit.opaque ? units.workloads(observed) : [])
+  const workloads = await readWorkloads([...own.filter(isWorkload), ...readers], ofUnit, reader, now)
+  const others: ObjectHealth[] = []
+  for (const one of own.filter((object) => !workloads.some((found) => found.object === objectKey(object))))
+    others.push(await readOther(one, workloads, rollout, reader))
+  return { unit, status, phase, workloads, others, unhealthy, readers }
 }

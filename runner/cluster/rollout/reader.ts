@@ -64,6 +64,12 @@ export function listingReader(kube: KubeApi): ClusterReader {
   }
 }
 
+export async function findAll(reader: ClusterReader, queries: readonly ObjectQuery[]): Promise<readonly KubeObject[]> {
+  const found: KubeObject[] = []
+  for (const query of queries) found.push(...(await reader.find(query)))
+  return found
+}
+
 function once<Input, Result>(
   load: (input: Input) => Promise<Result>,
   keyOf: (input: Input) => unknown = (input) => input,

@@ -1,5 +1,4 @@
-import { canonical } from '../../core/base/canonical.ts'
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../core/base/duration.ts'
+import { DAY_MS, MINUTE_MS } from '../../core/base/duration.ts'
 import type { Instant } from '../../core/base/instant.ts'
 import {
   type DatedResult,
@@ -8,6 +7,7 @@ import {
   type RolloutState,
   rolloutState,
 } from '../../core/health/rollout-record.ts'
+import { replaces } from '../../core/health/standing.ts'
 import type { RolloutResult } from '../../core/model/rollout.ts'
 import { MAX_WATCHED_ROLLOUTS } from '../../core/protocol/rollouts.ts'
 import { after } from '../app.ts'
@@ -29,9 +29,6 @@ const WATCHED_FOR_MS: Readonly<Record<Exclude<RolloutState, 'watching' | 'health
   unknown: DAY_MS,
 }
 
-/** A failing pod alternates between reasons, such as `Error` and `CrashLoopBackOff`. Each would edit the comments. */
-const SAME_FAILURE_MS = HOUR_MS
-
 /** The rollouts of a cluster that can be listed. */
 const MAX_RECENT = 50
 
@@ -42,20 +39,10 @@ export function afterReport(
   now: Instant,
 ): RolloutDocument | undefined {
   const { result, reportedAt } = rollout
-  if (rollout.closed || result?.state === 'healthy' || canonical(result ?? null) === canonical(report)) return undefined
-  // Only a verdict ends a failure. A crashing pod is up now and then, and an outage proves nothing.
-  if (result?.state === 'failed' && (report.state === 'watching' || report.state === 'unknown')) return undefined
-  if (result?.state === 'blocked' && report.state === 'unknown') return undefined
-  if (result?.cause === 'timeout' && report.state === 'watching') return undefined
   // The job may be creating or restarting the cluster.
-  if (rollout.held && report.cause === 'unreachable') return undefined
-  const isRecent = reportedAt !== undefined && after(reportedAt, SAME_FAILURE_MS) > now
-  if (result !== undefined && isFailure(result.state) && isRecent && gist(result) === gist(report)) return undefined
-  return { ...withResult(rollout, report, now), reportedAt: now }
-}
-
-function gist({ state, by, faults }: RolloutResult): string {
-  return canonical([state, by ?? null, faults.map(({ object }) => object).toSorted()])
+  if (rollout.closed || (rollout.held && report.cause === 'unreachable')) return undefined
+  const ageMs = reportedAt === undefined ? Infinity : Date.parse(now) - Date.parse(reportedAt)
+  return replaces(result, report, ageMs) ? { ...withResult(rollout, report, now), reportedAt: now } : undefined
 }
 
 /** The rollout once its commit is off the branch. A result that a runner has observed stays. */

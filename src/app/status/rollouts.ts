@@ -45,7 +45,11 @@ export async function rolloutStatus(
     const other = (await app.store.get<RolloutDocument>(keys.rollout(repo, cluster, cause)))?.value
     if (other) scopes.push(other.scope)
   }
-  const scope = { units: scopes.flatMap(({ units }) => units), objects: scopes.flatMap(({ objects }) => objects) }
+  const scope = {
+    units: scopes.flatMap(({ units }) => units),
+    objects: scopes.flatMap(({ objects }) => objects),
+    nearby: scopes.flatMap(({ nearby = [] }) => nearby),
+  }
   const origin = await originOf(app, repo, commit)
   return { cluster, ...origin, since, result, resultAt, earlier, held, closed, related, scope }
 }

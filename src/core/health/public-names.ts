@@ -45,8 +45,8 @@ const FIELD_NAMES: ReadonlySet<string> = new Set(
  * cluster, so a name only selects text that Git has. Without a scope, nothing is named.
  */
 export function publicDisclosure({ scope, closed }: Pick<RolloutStatus, 'scope' | 'closed'>): Disclosure {
-  const { units = [], objects = [] } = scope ?? {}
-  const inGit = [...units, ...objects]
+  const { units = [], objects = [], nearby = [] } = scope ?? {}
+  const inGit = [...units, ...objects, ...nearby]
   const isNameInGit = (name: string): boolean => inGit.some((one) => one.name === name)
 
   /** A chart names its objects after the release, and a controller its pods after the workload. */
@@ -54,7 +54,7 @@ export function publicDisclosure({ scope, closed }: Pick<RolloutStatus, 'scope' 
     const [, set] = /^(.+)-\d+$/.exec(name) ?? []
     const isReplica = kind === 'Pod' && objects.some((one) => one.kind === 'StatefulSet' && one.name === set)
     if (isReplica || isNameInGit(name)) return name
-    const [owner] = [...units.filter(({ opaque }) => opaque), ...(kind === 'Pod' ? objects : [])]
+    const [owner] = [...units.filter(({ opaque }) => opaque), ...nearby, ...(kind === 'Pod' ? objects : [])]
       .filter((one) => name.startsWith(`${one.name}-`))
       .toSorted((a, b) => b.name.length - a.name.length)
     return owner === undefined ? HIDDEN : `${owner.name}-${HIDDEN}`

@@ -28,12 +28,15 @@ export interface ObservedWorkload {
 /** An app that starts before its database often restarts once or twice. */
 const CRASH_LOOP_RESTARTS = 3
 /** The default `progressDeadlineSeconds` of a Deployment. The other kinds have none. */
-const NOT_READY_MS = 10 * MINUTE_MS
+export const NOT_READY_MS = 10 * MINUTE_MS
 /** A volume may have to be provisioned or detached first. */
-const UNSCHEDULABLE_MS = 5 * MINUTE_MS
+export const UNSCHEDULABLE_MS = 5 * MINUTE_MS
 /** The kubelet has tried three times by then, and a Secret of the same commit has arrived. */
 const CANNOT_START_MS = MINUTE_MS
 const CANNOT_START = /^(?:ErrImage|ImagePullBackOff|InvalidImageName|CreateContainer|RunContainerError)/
+/** The messages of the scheduler's VolumeBinding plugin. */
+const LACKS_VOLUME =
+  /unbound immediate PersistentVolumeClaims|persistentvolumeclaim "|binding volumes|persistent volumes to bind/
 
 export function isImageFault(symptom: Symptom | undefined): boolean {
   return symptom?.reason.includes('Image') === true
@@ -76,7 +79,7 @@ export function isRolledOut(workload: KubeObject, absent = 0): boolean {
 }
 
 /** The pods that the controller leaves on an earlier template on purpose. */
-function heldBack(workload: KubeObject): number {
+export function heldBack(workload: KubeObject): number {
   const strategy = valueAt(workload, 'spec', 'updateStrategy')
   if (textAt(strategy, 'type') === 'OnDelete') return desiredPods(workload)
   return Number(valueAt(strategy, 'rollingUpdate', 'partition') ?? 0)
@@ -115,13 +118,13 @@ export function podSelector(workload: KubeObject): string {
 export function workloadHealth(observed: ObservedWorkload, now: number): WorkloadHealth {
   const { workload } = observed
   const object = keyOf(workload)
-  const pods = isObserved(workload) ? newestPods(observed) : []
+  const pods = newestPods(observed)
   const restarts = (pod: KubeObject): number =>
     containersOf(pod).reduce((sum, { restartCount }) => sum + Number(restartCount ?? 0), 0)
-  const symptom = symptomOf(workload, pods, now)
+  const symptom = symptomOf(observed, pods, now)
   return {
     object,
-    ready: pods.filter((pod) => conditionOf(pod, 'Ready')?.status === 'True').length,
+    ready: pods.filter(isPodReady).length,
     desired: desiredPods(workload),
     symptom: symptom && { object, ...symptom },
     restarts: pods.flatMap((pod) => (restarts(pod) === 0 ? [] : `${pod.metadata.name}:${restarts(pod)}`)).join(' '),
@@ -132,10 +135,16 @@ export function workloadHealth(observed: ObservedWorkload, now: number): Workloa
   }
 }
 
-function newestPods({ workload, replicaSets, pods }: ObservedWorkload): readonly KubeObject[] {
-  const live = pods.filter(
-    (pod) => valueAt(pod, 'metadata', 'deletionTimestamp') === undefined && statusOf(pod)['phase'] !== 'Failed',
-  )
+export const isPodReady = (pod: KubeObject): boolean => conditionOf(pod, 'Ready')?.status === 'True'
+
+const isLive = (pod: KubeObject): boolean =>
+  valueAt(pod, 'metadata', 'deletionTimestamp') === undefined && statusOf(pod)['phase'] !== 'Failed'
+
+/** The pods that run a workload's latest template. */
+export function newestPods({ workload, replicaSets, pods }: ObservedWorkload): readonly KubeObject[] {
+  if (!isObserved(workload)) return []
+  const live = pods.filter(isLive)
+  if (workload.kind === 'Job') return live.filter((pod) => isOwnedBy(pod, workload))
   if (workload.kind === 'Deployment') {
     const revision = (object: KubeObject): string =>
       textAt(object.metadata.annotations, 'deployment.kubernetes.io/revision')
@@ -155,24 +164,34 @@ function isOwnedBy(object: KubeObject, owner: KubeObject): boolean {
   )
 }
 
-function containersOf(pod: KubeObject): readonly Fields[] {
+export function containersOf(pod: KubeObject): readonly Fields[] {
   return [...records(statusOf(pod)['initContainerStatuses']), ...records(statusOf(pod)['containerStatuses'])]
 }
 
-function symptomOf(
-  workload: KubeObject,
-  pods: readonly KubeObject[],
-  now: number,
-): Omit<Symptom, 'object'> | undefined {
-  const containers = pods.flatMap(containersOf)
-  const crashing = containers.find((container) => isCrashLooping(container, now, SETTLING_MS))
-  if (crashing !== undefined) {
-    const last = valueAt(crashing, 'lastState', 'terminated')
-    const message = `exit code ${textAt(last, 'exitCode')} (${textAt(last, 'reason')}) ${textAt(last, 'message')}`
-    return { reason: 'CrashLoopBackOff', container: text(crashing['name']), message: shortMessage(message), graceMs: 0 }
-  }
-  if (isRolledOut(workload)) return undefined
-  const stuck = containers.find((container) => CANNOT_START.test(textAt(container, 'state', 'waiting', 'reason')))
+type PodSymptom = Omit<Symptom, 'object'>
+
+function symptomOf(observed: ObservedWorkload, pods: readonly KubeObject[], now: number): PodSymptom | undefined {
+  const { workload } = observed
+  const crash = crashLoop(pods, now)
+  if (crash !== undefined || isRolledOut(workload)) return crash
+  const deadlineMs = Number(valueAt(workload, 'spec', 'progressDeadlineSeconds') ?? 0) * 1_000
+  const symptom = cannotStart(pods) ??
+    refusedPods(workload) ??
+    stuckPod(observed, pods, now) ?? { reason: 'NotReady', graceMs: Math.max(deadlineMs, NOT_READY_MS) }
+  return { ...symptom, progress: pods.filter(isPodReady).length }
+}
+
+function crashLoop(pods: readonly KubeObject[], now: number): PodSymptom | undefined {
+  const crashing = pods.flatMap(containersOf).find((container) => isCrashLooping(container, now, SETTLING_MS))
+  if (crashing === undefined) return undefined
+  const last = valueAt(crashing, 'lastState', 'terminated')
+  const message = `exit code ${textAt(last, 'exitCode')} (${textAt(last, 'reason')}) ${textAt(last, 'message')}`
+  return { reason: 'CrashLoopBackOff', container: text(crashing['name']), message: shortMessage(message), graceMs: 0 }
+}
+
+/** Why one of these pods has no node, or one of its containers cannot be created. */
+export function cannotStart(pods: readonly KubeObject[]): PodSymptom | undefined {
+  const stuck = pods.flatMap(containersOf).find((one) => CANNOT_START.test(textAt(one, 'state', 'waiting', 'reason')))
   if (stuck !== undefined) {
     const waiting = valueAt(stuck, 'state', 'waiting')
     // The kubelet alternates between the two reasons.
@@ -181,12 +200,32 @@ function symptomOf(
     return { reason, container: text(stuck['name']), message, graceMs: CANNOT_START_MS }
   }
   const unscheduled = pods.map((pod) => conditionOf(pod, 'PodScheduled')).find((one) => one?.status === 'False')
-  if (unscheduled !== undefined)
-    return { reason: 'Unschedulable', message: shortMessage(unscheduled.message), graceMs: UNSCHEDULABLE_MS }
+  if (unscheduled === undefined) return undefined
+  const reason = LACKS_VOLUME.test(unscheduled.message) ? 'ClaimNotBound' : 'Unschedulable'
+  return { reason, message: shortMessage(unscheduled.message), graceMs: UNSCHEDULABLE_MS }
+}
+
+function refusedPods(workload: KubeObject): PodSymptom | undefined {
   const refused = isObserved(workload) ? conditionOf(workload, 'ReplicaFailure') : undefined
-  if (refused?.status === 'True')
-    return { reason: 'FailedCreate', message: shortMessage(refused.message), graceMs: CANNOT_START_MS }
-  return { reason: 'NotReady', graceMs: NOT_READY_MS }
+  if (refused?.status !== 'True') return undefined
+  return { reason: 'FailedCreate', message: shortMessage(refused.message), graceMs: CANNOT_START_MS }
+}
+
+/**
+ * A StatefulSet waits for a broken pod to become ready before it replaces it, even after its template was fixed.
+ * @see https://kubernetes.io/docs/concepts/workloads/controllers/statefulset/#forced-rollback
+ */
+function stuckPod(
+  { workload, pods }: ObservedWorkload,
+  newest: readonly KubeObject[],
+  now: number,
+): PodSymptom | undefined {
+  if (workload.kind !== 'StatefulSet' || !isObserved(workload) || !newest.every(isPodReady)) return undefined
+  const stuck = pods.find((pod) => isOwnedBy(pod, workload) && isLive(pod) && !isPodReady(pod))
+  if (stuck === undefined || heldBack(workload) > 0) return undefined
+  const isBroken = (crashLoop([stuck], now) ?? cannotStart([stuck])) !== undefined
+  const message = `pod ${stuck.metadata.name} has an earlier template, and is not replaced until it is ready or deleted`
+  return { reason: 'StuckPod', message, graceMs: isBroken ? CANNOT_START_MS : NOT_READY_MS }
 }
 
 /**

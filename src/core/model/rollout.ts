@@ -43,7 +43,12 @@ const ScopeUnit = ObjectName.extend({
 })
 export type ScopeUnit = Infer<typeof ScopeUnit>
 
+/** The runner builds the path of a request from it. */
+export const API_VERSION = /^(?:[a-z0-9][a-z0-9.-]{0,252}\/)?v[a-z0-9]{1,62}$/
+
 const ScopeObject = ObjectName.extend({
+  /** Earlier releases did not record it. Without it, only workloads and SopsSecrets can be read. */
+  apiVersion: z.string().regex(API_VERSION).optional(),
   /** The index of the unit that applies it. */
   unit: z.int().nonnegative(),
   removed: z.literal(true).optional(),
@@ -57,6 +62,10 @@ export const RolloutScope = z.object({
   engine: z.enum(['flux', 'argocd', 'fleet']),
   units: z.array(ScopeUnit).max(ROLLOUT_LIMITS.units),
   objects: z.array(ScopeObject).max(ROLLOUT_LIMITS.objects),
+  /** The releases beside a changed ConfigMap or Secret, and their workloads. They only give the readers names that are in Git. */
+  nearby: z.array(ObjectName).max(ROLLOUT_LIMITS.units).optional(),
+  /** How many changed objects are missing from `objects`, because of its limit or because Git does not tell their names. */
+  unlisted: z.int().positive().optional(),
   /** Units were left out, so the rollout cannot be seen to be healthy. */
   incomplete: z.literal(true).optional(),
 })
@@ -82,6 +91,9 @@ export type Fault = Infer<typeof Fault>
 const WorkloadCount = z.object({ object: Name, ready: z.int(), desired: z.int() })
 export type WorkloadCount = Infer<typeof WorkloadCount>
 
+/** Why nothing shows that a changed object works. `NotRestarted` is for a ConfigMap or Secret that no pod has started with. */
+export type UnprovenReason = 'OnlyApplied' | 'Forbidden' | 'NotFound' | 'NotRestarted'
+
 /** Why no result is known. The runner reports the first four, and the app decides the others. */
 const UNKNOWN_CAUSES = [
   'forbidden',
@@ -100,6 +112,13 @@ export const RolloutResult = z.object({
   faults: z.array(Fault).max(ROLLOUT_LIMITS.faults),
   /** The workloads that the commit changed, the unready ones first. */
   workloads: z.array(WorkloadCount).max(ROLLOUT_LIMITS.workloads),
+  /** For `healthy`: the objects that were not seen to work, named as in Git. A later release may add reasons. */
+  unproven: z
+    .array(Fault.pick({ object: true, reason: true }))
+    .max(ROLLOUT_LIMITS.faults)
+    .optional(),
+  /** How many more were only applied. */
+  moreUnproven: z.int().positive().optional(),
   /** For `blocked`: the rollout that broke it. Absent if no rollout did. */
   by: Commit.optional(),
   /** Later rollouts that changed some of its objects again. Those objects are judged with them. */
@@ -124,4 +143,6 @@ export type Rollout = Infer<typeof Rollout>
 /** A fault that counts as a failure once it has lasted for `graceMs`. Until then it is something to wait for. */
 export interface Symptom extends Fault {
   readonly graceMs: number
+  /** A count, such as that of ready pods. The grace period begins again when it reaches a new high. */
+  readonly progress?: number | undefined
 }

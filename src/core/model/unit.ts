@@ -71,6 +71,8 @@ export interface UnitStatus {
   readonly isRemote?: boolean | undefined
   /** When a release was last installed or upgraded. */
   readonly deployedAt?: string | undefined
+  /** The source whose present chart a release has installed, if its status shows that. */
+  readonly installedFrom?: string | undefined
   /** The same for units that read the same branch, with the newest commit that was fetched from it. */
   readonly source?: { readonly id: string; readonly commit: string | undefined } | undefined
 }

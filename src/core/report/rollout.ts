@@ -1,5 +1,6 @@
 import { formatDuration } from '../base/duration.ts'
 import { formatMinute } from '../base/instant.ts'
+import { getOwn } from '../base/records.ts'
 import { type Disclosure, EVERYTHING, publicDisclosure } from '../health/public-names.ts'
 import {
   hasRecovered,
@@ -9,7 +10,7 @@ import {
   rolloutState,
   type RolloutStatus,
 } from '../health/rollout-record.ts'
-import type { Fault, RolloutResult } from '../model/rollout.ts'
+import type { Fault, RolloutResult, UnprovenReason } from '../model/rollout.ts'
 import { inlineCode, plainText, visible } from './escape.ts'
 import { folded } from './fit.ts'
 import { pullRequestNoun, type PullRequestPrefix } from './pull-request-prefix.ts'
@@ -158,14 +159,22 @@ export function rolloutRemedy(rollout: RolloutStatus, prefix: PullRequestPrefix)
   return nextStep(rollout, prefix, plain(prefix, publicDisclosure(rollout)))
 }
 
+/** The faults that no commit fixes, by reason. */
+const CURES: Readonly<Record<string, string>> = {
+  StuckPod:
+    'delete the pod that is not ready. A StatefulSet does not replace a broken pod, whatever its template says.',
+  OperatorNotRunning: 'start sops-secrets-operator. This rollout then continues by itself.',
+}
+
 function nextStep(rollout: RolloutStatus, prefix: PullRequestPrefix, style: Style): string | undefined {
   const { cluster, pull, result } = rollout
   if (result === undefined || !isFailure(result.state) || rollout.closed) return undefined
-  const isAboutPods = result.faults.some(({ container }) => container !== undefined)
+  const isAboutPods = result.faults.some(({ container, reason }) => container !== undefined || reason === 'StuckPod')
   const inspect = `see \`slipway status ${cluster}${isAboutPods ? ' --pods' : ''}\``
+  const cures = result.faults.map(({ reason }) => getOwn(CURES, reason))
+  if (cures.length > 0 && !cures.includes(undefined)) return `${inspect}, then ${cures[0]}`
   if (result.state === 'blocked') {
-    const cause =
-      result.by === undefined ? 'fix the earlier failure' : `fix or revert ${refer(rollout, result.by, style)}`
+    const cause = result.by === undefined ? 'fix the failure' : `fix or revert ${refer(rollout, result.by, style)}`
     return `${inspect}, then ${cause}. This rollout then continues by itself.`
   }
   return pull === undefined
@@ -198,6 +207,26 @@ const CAUSES: Readonly<Record<NonNullable<RolloutResult['cause']>, string>> = {
   timeout: 'The time ran out.',
 }
 
+/** How to go on with a change that is not applied, by reason. */
+const WAYS_ON: Readonly<Record<string, string>> = {
+  Paused: 'No pod has tried the change. Resume the Deployment.',
+  OnDelete: 'No pod has tried the change. Delete a pod to update it.',
+  Partitioned: 'No pod has tried the change. Lower the partition.',
+}
+
+const UNPROVEN: Readonly<Record<UnprovenReason, string>> = {
+  NotRestarted: 'Not proven, because no pod has started with it yet',
+  Forbidden: 'Not checked, because the runner may not read it',
+  NotFound: 'Not checked, because it is not in the cluster',
+  OnlyApplied: 'Only applied',
+}
+
+function unprovenText({ unproven = [], moreUnproven }: RolloutResult, style: Style): readonly string[] {
+  const groups = Map.groupBy(unproven, ({ reason }) => getOwn<string>(UNPROVEN, reason) ?? UNPROVEN.OnlyApplied)
+  const listed = [...groups].map(([label, all]) => `${label}: ${some(all, ({ object }) => objectText(object, style))}.`)
+  return moreUnproven === undefined ? listed : [...listed, `Changed objects that were not checked: ${moreUnproven}.`]
+}
+
 function explain(rollout: RolloutStatus, result: RolloutResult | undefined, style: Style): string {
   if (result === undefined) return rollout.held ? HELD : 'No runner has reported on it yet.'
   const faults =
@@ -214,22 +243,24 @@ function explain(rollout: RolloutStatus, result: RolloutResult | undefined, styl
         (one) => `${objectText(one.object, style)} ${one.ready}/${one.desired} ready`,
       )
       const later = some(result.changedAgainBy ?? [], (commit) => refer(rollout, commit, style))
-      if (later === '') return counts === '' ? 'The GitOps engine has applied it.' : `${counts}.`
-      return sentences(counts === '' ? '' : `${counts}.`, `It is live with the later changes of ${later}.`)
+      const live = sentences(counts && `${counts}.`, later && `It is live with the later changes of ${later}.`)
+      return sentences(live || 'The GitOps engine has applied it.', ...unprovenText(result, style))
     }
     case 'failed':
       return sentences(faults, detail) || 'The GitOps engine cannot apply it.'
     case 'blocked':
       return sentences(
         result.by === undefined
-          ? 'This was already failing before the commit.'
+          ? 'This commit is not the cause.'
           : `This has been failing since ${refer(rollout, result.by, style)}.`,
         faults,
       )
-    case 'not-applied':
-      return faults === ''
-        ? detail || 'It is suspended, or does not sync by itself.'
-        : sentences(faults, detail, 'Resume or sync it in the GitOps engine.')
+    case 'not-applied': {
+      const ways = result.faults.map(
+        ({ reason }) => getOwn(WAYS_ON, reason) ?? 'Resume or sync it in the GitOps engine.',
+      )
+      return sentences(faults, detail, ...new Set(ways)) || 'It is suspended, or does not sync by itself.'
+    }
     case 'unknown':
       return (
         sentences(result.cause === undefined ? '' : CAUSES[result.cause], detail, awaited) || 'The cause is unknown.'

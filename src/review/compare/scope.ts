@@ -2,8 +2,11 @@
 import { canonical } from '../../core/base/canonical.ts'
 import { records, textAt, valueAt } from '../../core/base/records.ts'
 import { groupKind, isSameJson } from '../../core/gitops/documents.ts'
+import { configurationOf, isAmong, isConfiguration } from '../../core/health/configuration.ts'
+import { reportsHealth } from '../../core/health/object-health.ts'
 import { WORKLOAD_KINDS } from '../../core/health/workload.ts'
 import {
+  API_VERSION,
   type ObjectName,
   objectKey,
   ROLLOUT_LIMITS,
@@ -83,12 +86,26 @@ export function changedScope(
   const comparison = compare(before, after)
   const units = new UnitTable(engine, root, after, comparison)
   const objects: ScopeObject[] = []
-  for (const { owner, marks, object, manifest } of RULES.flatMap((apply) => apply(comparison))) {
+  const findings = RULES.flatMap((apply) => apply(comparison))
+  for (const { owner, marks, object, manifest } of findings) {
     const unit = units.addApplier(owner, marks)
     if (object !== undefined) objects.push({ ...object, unit })
     if (manifest !== undefined) units.addIfUnit(manifest)
   }
-  return units.list.length === 0 ? undefined : limited({ engine, units: units.list, objects })
+  const unnamed = findings.filter(({ object, manifest }) => !object && manifest && !isWorkload(manifest)).length
+  const nearby = nearbyReleases(comparison).slice(0, ROLLOUT_LIMITS.units).map(nameOf)
+  const scope = { engine, units: units.list, objects, ...(nearby.length > 0 && { nearby }) }
+  return units.list.length === 0 ? undefined : limited(scope, unnamed)
+}
+
+function nearbyReleases({ after, now, editedConfiguration }: Comparison): readonly ManifestObject[] {
+  const namespaces = new Set(editedConfiguration.map(({ namespace }) => namespace))
+  if (namespaces.size === 0) return []
+  return after.objects.filter(
+    (one) =>
+      one.charts?.some(({ namespace }) => namespaces.has(namespace)) === true ||
+      (namespaces.has(one.namespace) && isWorkload(one) && now.get(one.owner.id)?.kind === 'HelmRelease'),
+  )
 }
 
 function compare(before: ResolvedManifests, after: ResolvedManifests): Comparison {
@@ -105,7 +122,7 @@ function compare(before: ResolvedManifests, after: ResolvedManifests): Compariso
     old,
     now: byId(after),
     edited: new Set(edited),
-    editedConfiguration: edited.filter(({ kind }) => kind === 'ConfigMap' || kind === 'Secret'),
+    editedConfiguration: edited.filter(isConfiguration),
     repointedSources: new Set(edited.filter(isRepointed).map(objectKey)),
     newInputs: inputsOnlyIn(after, before),
     goneInputs: inputsOnlyIn(before, after),
@@ -128,16 +145,15 @@ function isEdited(object: ManifestObject, { edited }: Comparison): boolean {
   return edited.has(object)
 }
 
-/** Where a pod template, as canonical JSON, names a ConfigMap or Secret: in a volume, `env` or `envFrom`. */
-const CONFIG_REFERENCE =
-  /(?:"secretName"|"(?:configMap|secret)(?:Ref|KeyRef)?":\{(?:[^{}]|\{[^{}]*\})*?"name"):"([^"]*)"/g
-
-/** Such a workload gets new pods from a generator's name suffix or from a reloader. */
-function readsEditedConfiguration(object: ManifestObject, { editedConfiguration }: Comparison): boolean {
+/**
+ * Such a workload reloads it, or gets new pods from a generator's name suffix or from a reloader. Helm has nothing to upgrade
+ * then, so the runner finds the workloads of a release in the cluster.
+ */
+function readsEditedConfiguration(object: ManifestObject, { editedConfiguration, now }: Comparison): boolean {
   const near = editedConfiguration.filter(({ namespace }) => namespace === object.namespace)
-  if (near.length === 0 || !isWorkload(object)) return false
-  const names = [...canonical(object.body['spec'] ?? null).matchAll(CONFIG_REFERENCE)].map(([, name]) => name)
-  return near.some(({ name }) => names.includes(name))
+  if (near.length === 0 || !isWorkload(object) || now.get(object.owner.id)?.kind === 'HelmRelease') return false
+  const used = configurationOf(object.body, object.namespace)
+  return near.some((one) => isAmong(one, used))
 }
 
 function getsAnotherChart({ kind, body, namespace }: ManifestObject, { repointedSources }: Comparison): boolean {
@@ -175,7 +191,12 @@ function changedObject(manifest: ManifestObject, { old }: Comparison): Finding {
   const { id, owner, transformers } = manifest
   const hasKnownName = !id.includes('${') && transformers.length === 0
   if (!hasKnownName) return { owner, manifest, marks: { opaque: isWorkload(manifest) } }
-  return { owner, manifest, object: { ...nameOf(manifest), ...kept(old.get(id), manifest) } }
+  const apiVersion = API_VERSION.exec(textAt(manifest.body, 'apiVersion'))?.[0]
+  return {
+    owner,
+    manifest,
+    object: { ...nameOf(manifest), ...(apiVersion && { apiVersion }), ...kept(old.get(id), manifest) },
+  }
 }
 
 function removedObject(manifest: ManifestObject): Finding {
@@ -211,20 +232,22 @@ function kept(previous: ManifestObject | undefined, object: ManifestObject): Pic
 }
 
 /** Keeps what is judged. Other objects only help to find the commit that an error is about. */
-function limited(scope: RolloutScope): RolloutScope {
-  const isJudged = ({ kind }: ScopeObject): boolean => [...WORKLOAD_KINDS, 'SopsSecret'].includes(kind)
+function limited(scope: RolloutScope, unnamed: number): RolloutScope {
+  const isEssential = ({ kind }: ScopeObject): boolean => [...WORKLOAD_KINDS, 'SopsSecret'].includes(kind)
+  const rank = (one: ScopeObject): number => (isEssential(one) ? 2 : Number(isConfiguration(one) || reportsHealth(one)))
   const count = ROLLOUT_LIMITS.units
   const units = scope.units
     .slice(0, count)
     .map((unit) => ((unit.parent ?? 0) < count ? unit : { ...unit, parent: undefined }))
-  const objects = scope.objects
-    .filter(({ unit }) => unit < count)
-    .toSorted((a, b) => Number(isJudged(b)) - Number(isJudged(a)))
-  const isIncomplete = scope.units.length > count || objects.slice(ROLLOUT_LIMITS.objects).some(isJudged)
+  const objects = scope.objects.filter(({ unit }) => unit < count).toSorted((a, b) => rank(b) - rank(a))
+  const dropped = objects.slice(ROLLOUT_LIMITS.objects)
+  const isIncomplete = scope.units.length > count || dropped.some(isEssential)
+  const unlisted = unnamed + dropped.filter(({ removed }) => !removed).length
   return {
     ...scope,
     units,
     objects: objects.slice(0, ROLLOUT_LIMITS.objects),
+    ...(unlisted > 0 && { unlisted }),
     ...(isIncomplete && { incomplete: true }),
   }
 }

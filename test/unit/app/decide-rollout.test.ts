@@ -24,6 +24,9 @@ test.each<[string, RolloutDocument, RolloutResult]>([
   ['anything after healthy', rollout(HEALTHY), FAILED],
   ['watching after a failure', rollout(FAILED), WATCHING],
   ['an outage after a failure', rollout(FAILED), UNREACHABLE],
+  ['a block after a failure', rollout(FAILED), BLOCKED],
+  ['watching after a block', rollout(BLOCKED), WATCHING],
+  ['an outage after a suspension', rollout({ ...WATCHING, state: 'not-applied' }), UNREACHABLE],
   ['an outage after a block', rollout(BLOCKED), UNREACHABLE],
   ['an outage during its job', { ...rollout(), held: true }, UNREACHABLE],
   ['anything after a force push', { ...rollout(FAILED), closed: true }, HEALTHY],
@@ -40,7 +43,8 @@ test('takes a new reason for the same failure once an hour', () => {
 
 test('the record is bounded and keeps the first block and the first failure', () => {
   const suspended: RolloutResult = { ...WATCHING, state: 'not-applied' }
-  const reports = [BLOCKED, FAILED, ...Array.from({ length: 10 }, () => [suspended, UNREACHABLE]).flat()]
+  const tooLarge: RolloutResult = { ...UNREACHABLE, cause: 'too-large' }
+  const reports = [BLOCKED, FAILED, ...Array.from({ length: 10 }, () => [tooLarge, suspended]).flat()]
   const { earlier } = reports.reduce((known, report) => afterReport(known, report, NOW)!, rollout())
   expect(earlier).toHaveLength(6)
   expect(earlier.slice(0, 2).map(({ result }) => result.state)).toEqual(['blocked', 'failed'])

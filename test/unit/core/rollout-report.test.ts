@@ -140,3 +140,23 @@ test('names stay text', () => {
     'ClusterRole `` ` [x](https://evil.test) @ada ``: `Invalid`.',
   )
 })
+
+test('a healthy rollout names what it has not proven', () => {
+  const unproven = [
+    { object: SERVER, reason: 'Forbidden' },
+    { object: SERVER, reason: 'OfALaterRelease' },
+  ]
+  expect(describeRollout(rollout({ ...HEALTHY, unproven, moreUnproven: 2 }), '#')).toMatch(
+    /ready\. Not checked, because the runner may not read it: Deployment .*\. Only applied: .*not checked: 2\.$/,
+  )
+})
+
+test.each<[string, Partial<RolloutResult>, string]>([
+  ['StuckPod', { state: 'blocked', by: OTHER }, 'delete the pod'],
+  ['OperatorNotRunning', { state: 'failed' }, 'start sops-secrets-operator'],
+  ['CrashLoopBackOff', { state: 'blocked' }, 'is not the cause'],
+])('does not advise a revert for %s with %j', (reason, fields, advice) => {
+  const comment = rolloutComment(rollout({ ...CRASHING, ...fields, faults: [{ object: SERVER, reason }] }), '#')
+  expect(comment).toContain(advice)
+  expect(comment).not.toContain('revert')
+})

@@ -28,7 +28,7 @@ async function scopeOf(before: Files, edits: Readonly<Record<string, string | nu
     'home',
   )
   if (found === undefined) return undefined
-  const { units, objects, incomplete } = RolloutScope.parse(found)
+  const { units, objects, incomplete, nearby = [], unlisted } = RolloutScope.parse(found)
   const flags = ['followsGit', 'opaque', 'indirect', 'invalid'] as const
   return [
     ...units.map((unit) =>
@@ -45,6 +45,8 @@ async function scopeOf(before: Files, edits: Readonly<Record<string, string | nu
       (one) =>
         `${one.removed ? '-' : '+'} ${objectKey(one)}${one.keeps === 'images' ? ' with the same images' : one.keeps === 'pods' ? ' with the same pods' : ''}`,
     ),
+    ...nearby.map((one) => `near ${objectKey(one)}`),
+    ...(unlisted ? [`${unlisted} unlisted`] : []),
     ...(incomplete ? ['incomplete'] : []),
   ]
 }
@@ -172,6 +174,42 @@ describe("with the user's own Flux", () => {
       '+ Deployment default/reader with the same pods',
       '+ ConfigMap default/web',
     ])
+  })
+
+  describe('and a chart in Git', () => {
+    const reader = (image: string) =>
+      object(
+        'apps/v1 Deployment',
+        'site',
+        `{ template: { spec: { containers: [{ image: ${image} }], volumes: [{ configMap: { name: web } }] } } }`,
+      )
+    const chart = (version: string) => ({
+      'charts/site/Chart.yaml': `apiVersion: v2\nname: site\nversion: ${version}\n`,
+    })
+    const before = {
+      ...own,
+      ...chart('1.0.0'),
+      'charts/site/templates/site.yaml': reader('one'),
+      'apps/config.yaml': object('ConfigMap', 'web'),
+      'apps/site.yaml': object(
+        'helm.toolkit.fluxcd.io/v2 HelmRelease',
+        'site',
+        '{ chart: { spec: { chart: ./charts/site, sourceRef: { kind: GitRepository, name: flux-system, namespace: flux-system } } } }',
+      ),
+    }
+
+    test('a ConfigMap that its pods read does not wait for an upgrade', async () => {
+      expect(await scopeOf(before, { 'apps/config.yaml': object('ConfigMap', 'web', '{ a: 1 }') })).toEqual([
+        APPS_UNIT,
+        '+ ConfigMap default/web',
+        'near HelmRelease default/site',
+        'near Deployment default/site',
+      ])
+    })
+  })
+
+  test('an object whose name Git does not tell is counted', async () => {
+    expect(await scopeOf(own, { 'apps/named.yaml': object('Service', '${NAME}') })).toEqual([APPS_UNIT, '1 unlisted'])
   })
 
   test('breaking a file marks its unit and removes nothing, and repairing it is a rollout too', async () => {

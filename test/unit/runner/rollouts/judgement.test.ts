@@ -1,39 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { watchRollouts } from '../../../../runner/cluster/rollout/observe.ts'
-import { selectiveReader } from '../../../../runner/cluster/rollout/reader.ts'
-import type { WatchMemory } from '../../../../src/core/health/judge.ts'
-import { type Rollout, RolloutResult, type ScopeUnit, SETTLING_MS } from '../../../../src/core/model/rollout.ts'
-import { APPS, commit, isAncestor, rollout, START, waiting, watchedCluster } from '../../../support/watched-cluster.ts'
-
-function story(...first: readonly Rollout[]) {
-  const cluster = watchedCluster()
-  let rollouts = [...first]
-  let memories = new Map<string, WatchMemory>()
-  let now = START
-  /** Watches for some seconds, and returns each rollout's result. */
-  async function watch(seconds: number): Promise<readonly RolloutResult[]> {
-    for (const end = now + seconds * 1000; now <= end; now += 5_000) {
-      const judged = await watchRollouts(rollouts, {
-        reader: selectiveReader(cluster.kube),
-        isAncestor,
-        memories,
-        now,
-        monotonicNow: now,
-        settlingMs: SETTLING_MS,
-      })
-      memories = new Map([...judged].map(([key, { memory }]) => [key, memory]))
-      rollouts = rollouts.map((one) => ({ ...one, result: judged.get(one.commit)?.result ?? one.result }))
-    }
-    return rollouts.map(({ result }) => RolloutResult.parse(result))
-  }
-  return {
-    ...cluster,
-    watch,
-    states: async (seconds: number) => (await watch(seconds)).map(({ state }) => state),
-    merge: (next: Rollout) => void rollouts.push(next),
-    restart: () => memories.clear(),
-  }
-}
+import type { Rollout, ScopeUnit } from '../../../../src/core/model/rollout.ts'
+import { APPS, commit, rollout, START, waiting } from '../../../support/watched-cluster.ts'
+import { story } from './story.ts'
 
 const WEB = 'Deployment web'
 const IMMUTABLE =
@@ -214,7 +182,7 @@ describe('blame', () => {
     ['pods', 'ImagePullBackOff', 40, ['failed', 'blocked']],
     ['images', 'ImagePullBackOff', 40, ['failed', 'blocked']],
     ['pods', 'CrashLoopBackOff', 10, ['failed', 'blocked']],
-    ['pods', 'CrashLoopBackOff', 40, ['blocked', 'failed']],
+    ['pods', 'CrashLoopBackOff', 40, ['failed', 'blocked']],
     ['images', 'CrashLoopBackOff', 10, ['blocked', 'failed']],
   ])(
     'if a merge 30 s later keeps the %s, %s in a pod created after %i s gives %j',

@@ -1,6 +1,6 @@
-import { MINUTE_MS } from '../base/duration.ts'
-import { objectKey, type Rollout, type ScopeUnit } from '../model/rollout.ts'
-import type { UnitStatus } from '../model/unit.ts'
+import { MINUTE_MS } from '../../base/duration.ts'
+import { objectKey, type Rollout, type ScopeUnit } from '../../model/rollout.ts'
+import type { UnitStatus } from '../../model/unit.ts'
 
 /** `since` is by the clock of the app or the forge, and an engine with a webhook may act before the app knows of a commit. */
 const SINCE_TOLERANCE_MS = MINUTE_MS
@@ -16,13 +16,16 @@ export type UnitPhase = 'queued' | 'pending' | 'installing' | 'failing' | 'appli
 export const unitKey = (unit: ScopeUnit): string => `${objectKey(unit)} ${unit.bundle ?? ''}`
 
 /** True if something at this time cannot have been caused by the rollout. */
-export function predates(time: string | undefined, { since }: Pick<Rollout, 'since'>): boolean {
-  return time !== undefined && Date.parse(time) < Date.parse(since) - SINCE_TOLERANCE_MS
+export function predates(time: string | number | undefined, { since }: Pick<Rollout, 'since'>): boolean {
+  return (
+    time !== undefined && (typeof time === 'string' ? Date.parse(time) : time) < Date.parse(since) - SINCE_TOLERANCE_MS
+  )
 }
 
 /** The commits whose ancestry {@link unitPhase} asks about. */
 export function commitsOf(status: UnitStatus | undefined): readonly string[] {
-  return [status?.applied, status?.installing?.commits, status?.failure?.commits].flatMap((commits) => commits ?? [])
+  const reports = [status?.installing, status?.failure, ...(status?.unhealthy ?? [])]
+  return [...(status?.applied ?? []), ...reports.flatMap((report) => report?.commits ?? [])]
 }
 
 export interface PhaseContext {
@@ -43,7 +46,9 @@ export function unitPhase(unit: ScopeUnit, status: UnitStatus | undefined, conte
   const reaches = (commits: readonly string[]): boolean => !unit.followsGit || commits.some((one) => including.has(one))
   const needsOwnSpec = parent !== undefined || !unit.followsGit
   // Such a release has no new generation, so only a new Helm revision shows that it has the change.
-  const isOutdated = unit.indirect === true && predates(status.deployedAt, rollout)
+  // It gets none if its source goes back to the chart that it still runs.
+  const hasChart = rollout.scope.objects.some((one) => objectKey(one) === status.installedFrom)
+  const isOutdated = unit.indirect === true && !hasChart && predates(status.deployedAt, rollout)
   if (reaches(status.applied) && (status.isCurrent || !needsOwnSpec) && !isOutdated) return 'applied'
   const { failure, installing } = status
   if (failure !== undefined && (failure.commits.length === 0 || reaches(failure.commits))) return 'failing'
