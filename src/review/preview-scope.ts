@@ -11,6 +11,7 @@ import { ownsBundle } from '../core/model/bundle.ts'
 import type { ChartRelease } from '../core/model/previews/chart-release.ts'
 import type { Applier, ChangedObject } from '../core/model/previews/dry-run.ts'
 import type { EngineName } from '../core/spec/cluster-spec.ts'
+import { refusedReleases } from './compare/build-failures.ts'
 import { compareManifests } from './compare/changes.ts'
 import {
   appsUnitFiles,
@@ -23,6 +24,7 @@ import {
 import { changedReleases, chartHosts, releasesOf, releasesOfSpec } from './releases.ts'
 import { type ManifestCache, ReviewParser } from './resolver/cache.ts'
 import { chartRisk, chartStorage } from './resolver/charts/chart-values.ts'
+import { releaseKey } from './resolver/charts/values-errors.ts'
 import type { ChartUse, RepositoryFiles, ResolvedManifests, SyncTarget, UnresolvedInput } from './resolver/model.ts'
 import { resolveChange } from './resolver/resolve.ts'
 import type { RepositoryChange } from './review-manifests.ts'
@@ -106,9 +108,10 @@ export async function previewScope(
     })
     const [was, is] = [specReleases(specs?.[0]), specReleases(specs?.[1])]
     const installed = releasesOf(before)
+    const refused = refusedReleases(before, after)
     known.push(...installed, ...was.all)
     for (const one of changedReleases([...installed, ...was.ofEngine], [...releasesOf(after), ...is.ofEngine]))
-      if (one.after !== undefined)
+      if (one.after !== undefined && !refused.has(releaseKey(one.after.name, one.after.namespace)))
         releases.push({
           ...guessOf(one.before, one.after, sides),
           before: one.before,
@@ -248,14 +251,21 @@ function useOf(release: ChartRelease, declared: ChartUse | undefined): ChartUse 
   return { chart, origin: '', releaseName: name, namespace, installedByHelm, values: [values], unread }
 }
 
-function isInputOf({ source, ownerId, name, namespace }: ChartRelease, input: UnresolvedInput): boolean {
+function isInputOf({ source, ownerId, name, namespace, file, chart }: ChartRelease, input: UnresolvedInput): boolean {
   if (!['chart', 'template'].includes(input.reason) || (input.owner?.id ?? '') !== ownerId) return false
+  if (input.installs?.kustomize !== undefined) {
+    const { use } = input.installs
+    return (
+      input.file === file && use.chart === chart && use.releaseName === name && [namespace, ''].includes(use.namespace)
+    )
+  }
   if (source.from === 'path') return input.file.startsWith(source.path === '' ? '' : `${source.path}/`)
   return input.chart?.releaseName === name && (input.chart.namespace || 'default') === namespace
 }
 
 /** The chart of a HelmRelease, an Application or the like, as the review of manifests sees it. */
 function declaredUse({ objects }: ResolvedManifests, { ownerId, name, chart }: ChartRelease): ChartUse | undefined {
-  const uses = objects.find(({ id }) => id === ownerId)?.charts ?? []
-  return uses.length === 1 ? uses[0] : uses.find((use) => use.releaseName === name && use.chart === chart)
+  const { kind, charts = [] } = objects.find(({ id }) => id === ownerId) ?? {}
+  // An Application may have further releases in its directories.
+  return kind === 'Application' ? charts.find((use) => use.releaseName === name && use.chart === chart) : charts[0]
 }

@@ -20,7 +20,7 @@ import {
   repositoryChart,
 } from '../core/model/previews/chart-release.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
-import { chartIdentity } from './resolver/charts/chart-sources.ts'
+import { capabilitiesIn, chartIdentity } from './resolver/charts/chart-sources.ts'
 import {
   argoLocation,
   fleetBundle,
@@ -36,7 +36,7 @@ import { mapStrings } from './resolver/variables.ts'
 
 type Objects = ReadonlyMap<string, ManifestObject>
 
-/** The releases that HelmReleases, Applications, Fleet bundles, HelmOps and K3s HelmCharts declare. */
+/** The releases that HelmReleases, Applications, kustomizations, Fleet bundles, HelmOps and K3s HelmCharts declare. */
 export function releasesOf(resolved: ResolvedManifests): readonly ChartRelease[] {
   const objects = new Map(resolved.objects.map((object) => [object.id, object]))
   const remote = resolved.objects.flatMap((owner) =>
@@ -45,11 +45,12 @@ export function releasesOf(resolved: ResolvedManifests): readonly ChartRelease[]
   const inDirectories = resolved.unresolved.flatMap(({ installs, owner, file, line }) => {
     if (installs === undefined) return []
     const parent = objects.get(owner?.id ?? '')
-    const id = [owner?.id ?? '', owner?.release ?? ''].join(' ').trim()
-    const isBundle = owner?.release !== undefined
+    const isKustomized = installs.kustomize !== undefined
+    const id = [owner?.id ?? '', owner?.release ?? '', isKustomized ? file : ''].join(' ').trim()
+    const hasOwnFile = isKustomized || owner?.release !== undefined
     const isAssumed = owner?.assumedRoot !== undefined
     const declared = isAssumed ? { ...installs, skipped: [...installs.skipped, 'application' as const] } : installs
-    return complete(declared, id, isBundle ? { file, line } : (parent ?? { file, line }), { owner: parent, objects })
+    return complete(declared, id, hasOwnFile ? { file, line } : (parent ?? { file, line }), { owner: parent, objects })
   })
   // An Application may have several charts, in any order.
   const all = [...remote, ...inDirectories]
@@ -227,8 +228,10 @@ function approximations({ owner, objects }: Owned): ChartRelease['skipped'] {
 }
 
 function engineSettings(declared: Declared, { owner, objects }: Owned): Partial<ChartRelease> {
+  const { use, source, unnamedBundle, kustomize } = declared
+  const destination = textAt(owner?.body, 'spec', 'destination', 'namespace')
+  if (kustomize !== undefined) return { ...kustomize, namespace: use.namespace || destination || 'default' }
   if (owner === undefined) return {}
-  const { use, source, unnamedBundle } = declared
   const spec = owner.body['spec']
   switch (groupKind(owner.body)) {
     case 'HelmRelease.helm.toolkit.fluxcd.io': {
@@ -250,6 +253,7 @@ function engineSettings(declared: Declared, { owner, objects }: Owned): Partial<
       return {
         skipped: isSet(valueAt(helm, 'fileParameters')) ? ['fileParameters'] : [],
         includesCrds: valueAt(helm, 'skipCrds') !== true,
+        ...capabilitiesIn(helm),
       }
     }
     case 'GitRepo.fleet.cattle.io':

@@ -79,11 +79,12 @@ export function compareRendered(engine: EngineName, scoped: ScopedRelease, rende
 }
 
 /** The release is rendered from everything that the engine would use. */
-const isComplete = ({ skipped, unknownValues }: ChartRelease): boolean => skipped.length + unknownValues.length === 0
+export const isComplete = ({ skipped, unknownValues }: ChartRelease): boolean =>
+  skipped.length + unknownValues.length === 0
 
 /** These change only what helm has rendered. */
 const AFTER_HELM: readonly SkippedFeature[] = ['postRenderers', 'kustomize']
-const ONLY_VALUES: readonly SkippedFeature[] = ['fileParameters']
+const ONLY_VALUES: readonly SkippedFeature[] = ['fileParameters', 'helmCharts', 'valuesInline']
 
 /** The engine gives helm the same chart. */
 export const hasExactChart = ({ skipped }: ChartRelease): boolean =>
@@ -102,6 +103,9 @@ const SKIPPED: Readonly<Record<SkippedFeature, string>> = {
   fileParameters: '`fileParameters`',
   transformers: 'kustomize transformers or replacements',
   application: 'root Application, Kustomization or GitRepo, which is not in Git',
+  helmCharts:
+    'exact `helmCharts` entry, which lacks a `namespace` or has a field that depends on the version of kustomize',
+  valuesInline: 'exact values, because kustomize merges `valuesInline` in its own way',
 }
 const MAX_NAMED = 3
 
@@ -112,7 +116,9 @@ function gapNotes(name: string, sides: readonly ChartRelease[]): readonly string
   return [
     ...(unknown.length === 0
       ? []
-      : [`\`${name}\` is rendered without values that are encrypted or not in Git: ${listNames(unknown, MAX_NAMED)}`]),
+      : [
+          `\`${name}\` is rendered without values that are invalid, encrypted or not in Git: ${listNames(unknown, MAX_NAMED)}`,
+        ]),
     ...(skipped.length === 0 ? [] : [`\`${name}\` is rendered without its ${skipped.join(' and ')}`]),
   ]
 }

@@ -10,6 +10,9 @@ import { RenderError } from './render-error.ts'
 /** kube-prometheus-stack with its CRDs has 5 MB. */
 const MAX_OUTPUT_BYTES = 16 * 1024 * 1024
 
+/** The `apiVersions` of a release, which become arguments. A large cluster serves a few hundred. */
+const MAX_DECLARED = 1_000
+
 export interface TemplateOptions extends Limits {
   /** The path of the binary. */
   readonly helm: string | undefined
@@ -38,14 +41,20 @@ const OUT_OF_MEMORY_EXITS = [-1, 2]
  * or file. Without a cluster and without `--enable-dns`, `lookup` and `getHostByName` return nothing.
  */
 export async function template(options: TemplateOptions, chart: Chart, release: ChartRelease): Promise<string> {
-  const { helm, kubernetesVersion, apiVersions = [] } = options
+  const { helm, apiVersions: served = [] } = options
+  const { kubeVersion: kubernetesVersion = options.kubernetesVersion } = release
   if (helm === undefined) throw new RenderError('helm-missing')
   if (!/^[a-z0-9][a-z0-9.-]{0,52}$/.test(release.name) || !/^[!-~]{1,253}$/.test(release.namespace))
     throw new RenderError('template')
+  const declared = [release.kubeVersion ?? [], release.apiVersions ?? []].flat()
+  if (declared.length > MAX_DECLARED || !declared.every((one) => /^[\w./+-]{1,320}$/.test(one)))
+    throw new RenderError('template')
+  const apiVersions = release.apiVersions ?? [...served, ...servedKinds(chart, served)]
   const flags = [
     '--skip-schema-validation',
     ...(release.includesCrds ? ['--include-crds'] : []),
-    ...[...apiVersions, ...servedKinds(chart, apiVersions)].map((version) => `--api-versions=${version}`),
+    ...(release.skipsHooks === true ? ['--no-hooks'] : []),
+    ...apiVersions.map((version) => `--api-versions=${version}`),
   ]
   const { files, values } = withValuesFiles(chart, release)
   const { name, namespace } = release

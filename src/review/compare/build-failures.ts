@@ -9,6 +9,7 @@ const REMEDIES: Readonly<Record<BuildError['reason'], string>> = {
   'duplicate-object': 'Remove one of the two, or give it another name or namespace.',
   'duplicate-key': 'Remove one of the two keys.',
   patch: "Correct the patch's name, `target` or path, or remove the patch.",
+  values: 'Correct the YAML or the path, or commit the file. Helm values are a mapping, such as `replicas: 2`.',
 }
 
 const MAX_TEXT = 500
@@ -51,4 +52,12 @@ export function buildFailures(sides: readonly Record<'before' | 'after', Resolve
 export function refusedFiles(before: ResolvedManifests, after: ResolvedManifests): ReadonlySet<string> {
   const errors = after.errors.filter(({ reason }) => reason === 'syntax')
   return new Set(buildFailures([{ before, after: { ...after, errors } }]).problems.map(({ file }) => file))
+}
+
+/** The releases whose values a change breaks, which fails the check. The engine leaves them as they are. */
+export function refusedReleases(before: ResolvedManifests, after: ResolvedManifests): ReadonlySet<string> {
+  const errors = after.errors.filter(({ reason }) => reason === 'values')
+  const isNew = (error: (typeof errors)[number]): boolean =>
+    buildFailures([{ before, after: { ...after, errors: [error] } }]).problems.length > 0
+  return new Set(errors.filter(isNew).map(({ directory }) => directory))
 }

@@ -2,6 +2,7 @@ import { canonical, digest } from '../../core/base/canonical.ts'
 import { textAt } from '../../core/base/records.ts'
 import type { DataLoss, ManifestChanges, ManifestChange } from '../../core/gitops/manifest-review.ts'
 import { chartNotes, chartRisk } from '../resolver/charts/chart-values.ts'
+import { releaseKey } from '../resolver/charts/values-errors.ts'
 import { groupKind, isSameJson } from '../../core/gitops/documents.ts'
 import { ENGINE_RULES } from '../resolver/engines.ts'
 import {
@@ -14,7 +15,7 @@ import {
   storageSize,
 } from '../resolver/kinds.ts'
 import type { ChartUse, ManifestObject, ResolvedManifests, UnresolvedInput } from '../resolver/model.ts'
-import { refusedFiles } from './build-failures.ts'
+import { refusedFiles, refusedReleases } from './build-failures.ts'
 
 export const NO_CHANGES: ManifestChanges = { losses: [], objects: [], notes: [] }
 
@@ -44,6 +45,10 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     return obstacle?.mayHoldData === true && refused.has(obstacle.name)
   }
 
+  // Values that cannot be read would look like values that were removed.
+  const broken = refusedReleases(before, after)
+  const isBroken = (name = '', namespace = ''): boolean => broken.has(releaseKey(name, namespace))
+
   const volumes = (name: string) => [old, now].map(({ objects }) => objects.get(`PersistentVolume//${name}`)?.body)
   const deletion = (object: ManifestObject, detail: string): DataLoss =>
     isOnRetainedVolume(object.body, volumes) ? loss(object, false, RETAINED) : loss(object, true, detail)
@@ -62,6 +67,7 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     if (obstacle !== undefined) return [loss(object, false, describeInput(obstacle))]
     if (container !== undefined) return [deletion(object, `with ${lost}, because its namespace or CRD is deleted`)]
     const successor = now.objects.get(object.id)
+    if (successor?.charts?.some(({ releaseName, namespace }) => isBroken(releaseName, namespace)) === true) return []
     const risk = successor && replacementRisk(object, successor, old, now)
     return risk === undefined ? [] : [loss(object, false, risk, successor)]
   })
@@ -89,8 +95,14 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
     ...before.objects.flatMap((object) => revisionNotes(object, now.objects.get(object.id))),
     ...repaired.map(({ name }) => `\`${name}\` was invalid before this change, so removals from it are not listed`),
   ]
+  // The scope of a chart and of its templates starts with the release's name and namespace.
+  const judged = [...old.inputs.values()].filter((input) =>
+    now.inputs.has(inputKey(input))
+      ? !isBroken(...input.scope.slice(0, 2))
+      : !isRefused(old.objects.get(input.owner?.id ?? '')),
+  )
   return {
-    losses: [...losses, ...unresolvedLosses(old, now, (input) => isRefused(old.objects.get(input.owner?.id ?? '')))],
+    losses: [...losses, ...unresolvedLosses(judged, now)],
     objects,
     notes: [...new Set(notes)],
   }
@@ -263,11 +275,10 @@ function isForced({ body, owner }: ManifestObject, now: Index): boolean {
 /** Edits to these cannot be reviewed. A new version of a remote base or a chart is an ordinary upgrade. */
 const OPAQUE_EDITS: ReadonlySet<UnresolvedInput['reason']> = new Set(['unread', 'template', 'invalid', 'link'])
 
-function unresolvedLosses(old: Index, now: Index, isRefused: (input: UnresolvedInput) => boolean): readonly DataLoss[] {
+function unresolvedLosses(inputs: readonly UnresolvedInput[], now: Index): readonly DataLoss[] {
   const revisions = new Set([...now.inputs.values()].map(({ revision, scope }) => canonical([revision, scope])))
-  return [...old.inputs.values()].flatMap((input) => {
+  return inputs.flatMap((input) => {
     const successor = now.inputs.get(inputKey(input))
-    if (successor === undefined && isRefused(input)) return []
     const risk = input.chart && successor?.chart && chartRisk(input.chart, successor.chart)
     if (risk !== undefined) {
       const name = [input.chart?.namespace, input.chart?.releaseName].filter(Boolean).join('/')

@@ -2,14 +2,13 @@
 // generated ConfigMap, and the merged values of a release. Values that come from a Secret are left out before that.
 import { digest } from '../../core/base/canonical.ts'
 import { baseName, childPath, joinPath } from '../../core/base/paths.ts'
-import { type Fields, isRecord, listAt, textAt, valueAt } from '../../core/base/records.ts'
+import { type Fields, isRecord, textAt, valueAt } from '../../core/base/records.ts'
 import { isSameJson, mergePatch } from '../../core/gitops/documents.ts'
 import type { ManifestChange, ManifestChanges } from '../../core/gitops/manifest-review.ts'
 import type { ChartLocation } from '../../core/model/previews/chart-release.ts'
 import type { ReviewParser } from '../resolver/cache.ts'
 import { valuesForHelm } from '../resolver/charts/set-values.ts'
 import { generatedEntries, generatorFiles } from '../resolver/config-data.ts'
-import { KUSTOMIZATION_FILES } from '../resolver/kustomize.ts'
 import type {
   ChartUse,
   ManifestObject,
@@ -164,7 +163,7 @@ function releaseCandidates(
   const old = releasesIn(previous)
   return [...releasesIn(next)].flatMap(([name, release]): readonly Candidate[] => {
     const was = old.get(name)
-    const identity = (one: Release): unknown => [one.input.revision, one.input.installs?.source ?? null]
+    const identity = (one: Release): unknown => [one.input.revision, one.source]
     if (was !== undefined && isSameJson(identity(was), identity(release))) return []
     const entry = {
       change: was === undefined ? 'added' : 'changed',
@@ -179,23 +178,23 @@ function releaseCandidates(
 interface Release {
   readonly input: UnresolvedInput
   readonly use: ChartUse
+  readonly source: ChartLocation
 }
 
 function releasesIn({ unresolved }: ResolvedManifests): ReadonlyMap<string, Release> {
   const releases = new Map<string, Release>()
   for (const input of unresolved) {
-    const use = input.installs?.use ?? (KUSTOMIZATION_FILES.includes(baseName(input.file)) ? input.chart : undefined)
-    if (use === undefined) continue
+    if (input.installs === undefined) continue
+    const { use, source } = input.installs
     // Kustomize's default name says nothing, and Fleet's stands for a directory.
     const name = use.releaseName === 'release-name' ? use.chart : baseName(use.releaseName)
     const shown = displayName({ namespace: use.namespace, name })
-    releases.set(releases.has(shown) ? `${shown} (${input.file})` : shown, { input, use })
+    releases.set(releases.has(shown) ? `${shown} (${input.file})` : shown, { input, use, source })
   }
   return releases
 }
 
-function releaseView({ input, use }: Release, parser: ReviewParser): View {
-  const source = input.installs?.source
+function releaseView({ input, use, source }: Release, parser: ReviewParser): View {
   const parsed = (texts: Texts, path: string): unknown => parser.parse(texts.get(path) ?? '').documents[0]?.value
   const release = (chart: Fields, defaults: readonly unknown[] = []): Fields => ({
     kind: RELEASE_KIND,
@@ -203,18 +202,6 @@ function releaseView({ input, use }: Release, parser: ReviewParser): View {
     ...chart,
     ...valuesOf(use, defaults),
   })
-  if (source === undefined) {
-    const entryIn = (texts: Texts): unknown =>
-      listAt(parsed(texts, input.file), 'helmCharts').find(
-        (one) =>
-          textAt(one, 'name') === use.chart && (textAt(one, 'releaseName') || 'release-name') === use.releaseName,
-      )
-    const chartOf = (entry: unknown): Fields => ({
-      repository: valueAt(entry, 'repo'),
-      version: valueAt(entry, 'version'),
-    })
-    return { files: [input.file], body: (texts) => release(chartOf(entryIn(texts))) }
-  }
   if (source.from !== 'path') return { files: [], body: () => release(remoteFields(source)) }
   const defaults = childPath(source.path, 'values.yaml')
   return {

@@ -51,6 +51,18 @@ export class ConfigData {
     return this.#find(reference).some(([{ isApproximate }]) => isApproximate === true)
   }
 
+  /** Where a line of an entry is written, or else where its object starts. */
+  placeOf(reference: ConfigReference, key: string, line: number): Pick<Resource, 'file' | 'line'> | undefined {
+    const places = this.#find(reference).flatMap(([resource]) => {
+      const { generator, file: own, line: start } = resource
+      if (written(resource).has(key)) return { file: own, line: start }
+      const source = textsAt(generator?.entry, 'files').find((one) => baseName(one.replace(/=.*/s, '')) === key)
+      const file = source && generator && joinPath(generator.directory, source.replace(/^[^=]*=/, ''))
+      return file ? { file, line } : []
+    })
+    return places.at(-1)
+  }
+
   entries(reference: ConfigReference): Entries {
     const entries = new Map<string, () => string | undefined>()
     for (const [resource, variables] of this.#find(reference)) {

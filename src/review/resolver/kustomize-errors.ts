@@ -20,7 +20,7 @@ export const FIELD_NAMES: ReadonlyMap<string, string> = new Map(
 )
 
 /** The line of a kustomization that has a text, not counting comments. */
-function lineOf(reader: ManifestReader, file: string, text: string, which: 'first' | 'last' = 'first'): number {
+export function lineOf(reader: ManifestReader, file: string, text: string, which: 'first' | 'last' = 'first'): number {
   const lines = (reader.text(file) ?? '').split('\n')
   reader.spend(lines.length / 10)
   const has = (line: string): boolean => line.replace(/(?:^|\s)#.*/, '').includes(text)

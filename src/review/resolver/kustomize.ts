@@ -1,10 +1,10 @@
 import { digest } from '../../core/base/canonical.ts'
 import { type Fields, isRecord, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
-import { kustomizeChart } from './charts/chart-sources.ts'
+import { kustomizeChart, transformCharts } from './charts/kustomize-charts.ts'
 import { asYaml11, groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
 import { imageOverride, withImages } from './images.ts'
 import { isClusterScoped } from './kinds.ts'
-import { checkDuplicates, checkFields, checkPatch, FIELD_NAMES, rejectMissing } from './kustomize-errors.ts'
+import { checkDuplicates, checkFields, checkPatch, FIELD_NAMES, lineOf, rejectMissing } from './kustomize-errors.ts'
 import { labelSettings, withLabels } from './labels.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Kustomization, type Resource, unresolvedBuild } from './model.ts'
 import { applyPatch, withBody, withScope } from './patches.ts'
@@ -113,11 +113,9 @@ function generated(reader: ManifestReader, { fields, file, directory }: Kustomiz
       return { ...resource(body, file, 1), generator: { entry, directory } }
     })
   const resources = [...generate('ConfigMap', 'configMapGenerator'), ...generate('Secret', 'secretGenerator')]
-  const charts = listAt(fields, 'helmCharts').map((entry) => {
-    const chart = kustomizeChart(reader, directory, entry)
-    const scope = [chart.releaseName, chart.namespace]
-    return unresolvedBuild({ reason: 'chart', name: chart.chart, file, revision: digest([entry, chart]), scope, chart })
-  })
+  const charts = listAt(fields, 'helmCharts').map((entry) =>
+    kustomizeChart(reader, { fields, file, directory }, entry, lineOf(reader, file, 'helmCharts')),
+  )
   const plugins = textsAt(fields, 'generators').map((entry) => {
     const path = joinPath(directory, entry) ?? ''
     // An inline generator may hold secrets, so only its digest is shown.
@@ -146,7 +144,7 @@ export function transform(
   build = rename(build, textAt(fields, 'namespace'), textAt(fields, 'namePrefix'), textAt(fields, 'nameSuffix'))
   build = decorate(reader, build, fields)
   build = patch(reader, kustomization, build, listAt(fields, 'patchesJson6902'))
-  return markTransformers(reader, kustomization, build)
+  return markTransformers(reader, kustomization, transformCharts(build, fields))
 }
 
 function patch(reader: ManifestReader, at: Kustomization, input: Build, entries: readonly unknown[]): Build {

@@ -1,5 +1,5 @@
 import type { Fields } from '../../core/base/records.ts'
-import type { ChartLocation, SkippedFeature } from '../../core/model/previews/chart-release.ts'
+import type { ChartLocation, ChartRelease, SkippedFeature } from '../../core/model/previews/chart-release.ts'
 import type { EngineName } from '../../core/spec/cluster-spec.ts'
 
 /** The files of a commit or a working tree. */
@@ -73,18 +73,34 @@ export interface ChartUse {
   /** Later values override earlier ones. */
   readonly values: readonly unknown[]
   /** Sources of values that are encrypted or not in Git. `content` is only compared. */
-  readonly unread: readonly { readonly name: string; readonly content: unknown }[]
+  readonly unread: readonly {
+    readonly name: string
+    readonly content: unknown
+    readonly fault?: ValuesFault | undefined
+  }[]
   /** Those of `values` that come from a Secret. */
   readonly secrets?: readonly unknown[]
 }
 
-/** A release that a directory declares: a chart in this repository, or a Fleet bundle. */
+/** Why helm refuses a source of values. */
+export interface ValuesFault {
+  /** With `doubtful`, helm may accept it. */
+  readonly reason: 'syntax' | 'shape' | 'missing' | 'doubtful'
+  /** The line at fault, or the entry that names a missing file. It is only searched for. */
+  readonly text: string
+  /** Where to search, unless that is the object that declares the release. */
+  readonly place?: { readonly file: string; readonly line: number } | undefined
+}
+
+/** A release that a directory declares: a chart in this repository, a Fleet bundle, or an entry of `helmCharts`. */
 export interface DirectoryRelease {
   readonly use: ChartUse
   readonly source: ChartLocation
   readonly skipped: readonly SkippedFeature[]
   /** The directory of a Fleet bundle that leaves the name of its release to Fleet. */
   readonly unnamedBundle?: string | undefined
+  /** Set for an entry of `helmCharts`. */
+  readonly kustomize?: Pick<ChartRelease, 'includesCrds' | 'skipsHooks' | 'kubeVersion' | 'apiVersions'>
 }
 
 /** An object as the engine applies it, after kustomize's namespace, name prefix and patches. */
@@ -147,7 +163,7 @@ export interface UnresolvedInput {
 
 /** Something for which the engine is certain to refuse a whole directory. */
 export interface BuildError {
-  readonly reason: 'syntax' | 'missing' | 'unknown-field' | 'duplicate-object' | 'duplicate-key' | 'patch'
+  readonly reason: 'syntax' | 'missing' | 'unknown-field' | 'duplicate-object' | 'duplicate-key' | 'patch' | 'values'
   /** A clause that quotes names and paths, never values. */
   readonly what: string
   readonly file: string
@@ -163,7 +179,7 @@ export interface ResolvedManifests {
   readonly manifests: readonly string[]
   readonly objects: readonly ManifestObject[]
   readonly unresolved: readonly UnresolvedInput[]
-  /** Each with the synced directory that it breaks. */
+  /** Each with the synced directory that it breaks, or the release if it is in Helm values. */
   readonly errors: readonly (BuildError & { readonly directory: string })[]
   /** What was not followed because of the target's `within`. It is only compared. */
   readonly outside: readonly unknown[]

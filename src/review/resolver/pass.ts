@@ -24,6 +24,7 @@ import { gitSourceOf, type NestedSync, nestedSyncs, type SyncContext } from './n
 import { ancestors, isSameRepository } from '../../core/base/paths.ts'
 import type { ManifestReader } from './reader.ts'
 import { chartsOf, type ReleaseContext } from './charts/releases.ts'
+import { valuesErrors } from './charts/values-errors.ts'
 import { substitute, type Variables } from './variables.ts'
 
 /** A directory to sync, and the object that says so. */
@@ -152,6 +153,7 @@ function finish(pass: Pass, { directories, outside }: Run, links: Links): Resolv
   addCharts(pass)
   const missing = pass.unresolved.filter(({ reason }) => reason === 'missing').map(({ name }) => name)
   const unresolved = [...pass.unresolved, ...reachedLinks(pass.reader, links, [...directories, ...missing])]
+  const errors = [...pass.errors, ...valuesErrors(pass.reader, pass.objects, pass.unresolved)]
   const { used, manifests } = pass.reader
   return {
     files: [...used].sort(),
@@ -159,9 +161,7 @@ function finish(pass: Pass, { directories, outside }: Run, links: Links): Resolv
     objects: [...pass.objects.values()],
     unresolved,
     // What is missing may be behind a link.
-    errors: pass.errors.filter(
-      ({ path }) => path === undefined || reachedLinks(pass.reader, links, [path]).length === 0,
-    ),
+    errors: errors.filter(({ path }) => path === undefined || reachedLinks(pass.reader, links, [path]).length === 0),
     outside,
   }
 }

@@ -1,53 +1,25 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { join } from 'node:path'
-import { mkdtempDisposableSync, readdirSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { readdirSync } from 'node:fs'
+import { expect, onTestFinished, test } from 'vitest'
 import { systemClock } from '../../../runner/clients/system-clock.ts'
-import { RunnerConfigDocument } from '../../../runner/config.ts'
-import { fileKeystore } from '../../../runner/state/keystore.ts'
-import { previewObjects } from '../../../runner/workflows/preview-objects.ts'
 import { withRendered } from '../../../src/core/gitops/rendered-review.ts'
 import { PREVIEW_LIMITS } from '../../../src/core/model/previews/preview.ts'
-import { PreviewReport } from '../../../src/core/protocol/wire.ts'
 import { terminalPreview } from '../../../src/core/report/previews/preview.ts'
 import { reviewManifests } from '../../../src/review/review-manifests.ts'
 import { e2eEnvironment, FILE, REPOSITORY } from '../../e2e/environment.ts'
 import { chartArchive, chartServer, digestOf } from '../../support/chart-server.ts'
 import { localChart, localHelmRelease } from '../../support/local-chart.ts'
-import { type Files, importedSpec, object, REPOSITORY_URL, repositoryOf } from '../../support/manifests.ts'
+import { type Files, importedSpec, object, REPOSITORY_URL } from '../../support/manifests.ts'
 import { homeSpec } from '../../unit/app/harness.ts'
+import { previewer } from './previewer.ts'
 import { program } from './program.ts'
 
-const state = mkdtempDisposableSync(join(tmpdir(), 'slipway-preview-'))
-afterAll(() => state.remove())
+const { preview, state } = previewer()
 
 const APPS = 'clusters/home/apps'
-const repository = { sshUrl: REPOSITORY_URL, branch: 'main', knownHosts: [] }
 const RENAMED = { claim: 'data', image: 'v2' }
-
-async function preview(
-  before: Files,
-  edits: Files,
-  { yaml = {}, dryRun = false, clock = systemClock, isLocal = false } = {},
-) {
-  const change = { before: repositoryOf(before), after: repositoryOf({ ...before, ...edits }), repository }
-  const bytesOf = ({ files }: typeof change.before) => ({
-    files,
-    readBytes: async (paths: readonly string[]) => new Map(paths.map((path) => [path, Buffer.from(files.get(path)!)])),
-  })
-  const chartFiles = { before: bytesOf(change.before), after: bytesOf(change.after) }
-  const config = { ...RunnerConfigDocument.parse({ tools: { helm: program('helm') }, ...yaml }), file: 'runner.yaml' }
-  const logged: string[] = []
-  const log = { warn: (message: string) => void logged.push(message) }
-  const site = { runner: { config, keys: fileKeystore(state.path) }, clock, log, isLocal }
-  const request = { cluster: 'home', change, chartFiles, charts: true, dryRun }
-  const { result, guesses } = await previewObjects(request, site, new AbortController().signal)
-  expect(PreviewReport.shape.result.safeParse(result).error).toBeUndefined()
-  return { result, guesses, change, logged }
-}
 
 const application = (path: string): string =>
   object(
@@ -316,11 +288,11 @@ async function failures(before: Files, edits: Files): Promise<readonly string[]>
 test('a version that the index lacks fails the check on its line, unless the cause is uncertain', async () => {
   const { url, routes } = await serveChart()
   const at = (version: string): Files => remoteRelease('web', url, version)
-  const stored = readdirSync(state.path, { recursive: true })
+  const stored = readdirSync(state, { recursive: true })
   expect(await failures(at('1.0.0'), at('1.0.1'))).toEqual([`${APPS}/web.yaml:9`])
   expect(await failures(at('1.0.0'), remoteRelease('wbe', url))).toHaveLength(1)
   // The old version was downloaded, and no checksum was pinned.
-  expect(readdirSync(state.path, { recursive: true })).toEqual(stored)
+  expect(readdirSync(state, { recursive: true })).toEqual(stored)
   expect(await failures(at('0.9.0'), at('1.0.1'))).toEqual([])
   expect(await failures(at('1.0.0'), at("'{{ .version }}'"))).toEqual([])
 
@@ -352,4 +324,52 @@ test('a tag fails the check in its OCIRepository, if the registry lists other ta
     expect(await failures(at('tag: 1.0.0'), at(ref))).toEqual([`${APPS}/source.yaml:7`])
   routes.delete('/v2/web/tags/list')
   expect(await failures(at('tag: 1.0.0'), at('tag: 1.0.1'))).toEqual([])
+})
+
+test("Argo CD's kubeVersion and apiVersions replace the cluster's", async () => {
+  const app = (helm: string): Files => ({ [`${APPS}/photos.yaml`]: application(`c, helm: { ${helm} }`) })
+  const data = `{ kube: '{{ .Capabilities.KubeVersion }}', has: '{{ .Capabilities.APIVersions.Has "a.example/v1/B" }}' }`
+  const before = {
+    [FILE]: homeSpec().replace('engine: flux', 'engine: argocd'),
+    ...app('kubeVersion: 1.29.0'),
+    'c/Chart.yaml': 'apiVersion: v2\nname: photos\nversion: 1.0.0\n',
+    'c/templates/a.yaml': `${object('ConfigMap', 'a')}data: ${data}`,
+  }
+  const { result } = await preview(before, app('kubeVersion: 1.30.0, apiVersions: [a.example/v1/B]'))
+  expect(result.changes.objects[0]?.fields).toMatchObject([
+    { before: 'v1.29.0', after: 'v1.30.0' },
+    { after: '"true"' },
+  ])
+  const invalid = await preview(before, app('apiVersions: ["a\\0"]'))
+  expect(invalid.result.releases).toMatchObject([{ problem: { reason: 'template' } }])
+})
+
+test("renders a kustomization's helmCharts, and only an exact render replaces the review's guess", async () => {
+  const server = await serveChart()
+  const chart = (claim: string) =>
+    chartArchive(
+      Object.fromEntries(Object.entries(localChart('.', { claim })).map(([path, text]) => [path.slice(2), text])),
+    )
+  server.publish({ '1.0.0': await chart('library'), '2.0.0': await chart('data') })
+  const at = (version: string, more = '', enabled = true): Files => ({
+    [`${APPS}/kustomization.yaml`]: `namespace: media\n${more}\nhelmCharts:
+  - { name: web, repo: '${server.url}', releaseName: photos, namespace: media, valuesInline: { persistence: { enabled: ${enabled} } },
+      version: ${version} }`,
+  })
+  const base = { [FILE]: homeSpec().replace('engine: flux', 'engine: argocd') }
+  const reviewed = async (before: Files, edits: Files) => {
+    const { result, guesses, change } = await preview({ ...base, ...before }, edits)
+    const [guessed] = await reviewManifests(change)
+    return withRendered(guessed!, guesses, result.releases).review
+  }
+  expect(await reviewed(at('1.0.0'), at('2.0.0'))).toMatchObject({
+    losses: [{ name: 'media/photos-library', certain: true }],
+    notes: [],
+  })
+  expect((await reviewed(at('1.0.0'), at('1.0.0', '', false))).losses).toEqual([])
+  const prefix = 'namePrefix: my-'
+  expect((await reviewed(at('1.0.0', prefix), at('1.0.0', prefix, false))).losses).toMatchObject([{ certain: false }])
+  expect(await failures({ ...base, ...at('1.0.0', prefix) }, at('3.0.0', prefix))).toEqual([
+    `${APPS}/kustomization.yaml:5`,
+  ])
 })

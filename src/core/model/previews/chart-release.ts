@@ -71,6 +71,8 @@ export type SkippedFeature =
   | 'fileParameters'
   | 'transformers'
   | 'application'
+  | 'helmCharts'
+  | 'valuesInline'
 
 export interface ChartRelease {
   /** Identifies the release across commits: the object or file that declares it, and its position there. */
@@ -108,6 +110,10 @@ export interface ChartRelease {
   readonly includesCrds: boolean
   /** It does so only at the first installation. */
   readonly skipsCrdUpgrades?: boolean | undefined
+  readonly skipsHooks?: boolean | undefined
+  /** What the chart is told in place of the cluster's own version and APIs. */
+  readonly kubeVersion?: string | undefined
+  readonly apiVersions?: readonly string[] | undefined
 }
 
 /** A release that differs between two commits. One side is absent if it is added or removed. */

@@ -1,8 +1,10 @@
 import { type Fields, isRecord, listAt, textAt, textsAt, valueAt } from '../../../core/base/records.ts'
 import { asYaml11 } from '../../../core/gitops/documents.ts'
+import type { ChartRelease } from '../../../core/model/previews/chart-release.ts'
+import { faultIn } from './values-faults.ts'
 import { valueAtKey } from './set-values.ts'
 import { applicationSources } from '../kinds.ts'
-import type { ChartUse } from '../model.ts'
+import type { ChartUse, ValuesFault } from '../model.ts'
 import { isSameRepository, joinPath } from '../../../core/base/paths.ts'
 import type { ManifestReader } from '../reader.ts'
 
@@ -25,16 +27,27 @@ export const unreadValues = (name: string, content: unknown = ''): ValueLayers =
   unread: [{ name, content }],
 })
 
-export function valuesInText(reader: ManifestReader, name: string, text: string): ValueLayers {
+/** @param placeOf - Where to look for a line of the text, unless the object that declares the release holds it. */
+export function valuesInText(
+  reader: ManifestReader,
+  name: string,
+  text: string,
+  placeOf?: (line: number) => ValuesFault['place'],
+): ValueLayers {
   if (text === '') return inlineValues(undefined)
   if (text.startsWith('ENC[')) return unreadValues(name, text)
-  const { documents, invalidLine } = reader.parse(text)
-  const isComplete = invalidLine === undefined && !text.includes('ENC[')
-  return {
-    values: documents.map(asYaml11).filter(isRecord),
-    unread: isComplete ? [] : [{ name, content: text }],
-  }
+  const parsed = reader.parse(text)
+  const values = parsed.documents.map(asYaml11).filter(isRecord)
+  const fault = faultIn(text, parsed, placeOf)
+  const isComplete = parsed.invalidLine === undefined && fault === undefined && !text.includes('ENC[')
+  return { values, unread: isComplete ? [] : [{ name, content: text, fault }] }
 }
+
+/** The same values, for a source that the engine may read differently. */
+export const withoutFaults = ({ values, unread }: ValueLayers): ValueLayers => ({
+  values,
+  unread: unread.map(({ name, content }) => ({ name, content })),
+})
 
 export function valuesInFile(reader: ManifestReader, directory: string, file: string): ValueLayers {
   // A URL may hold credentials, and helm-secrets puts its scheme before a path.
@@ -42,7 +55,14 @@ export function valuesInFile(reader: ManifestReader, directory: string, file: st
   if (scheme?.startsWith('http') === true) return unreadValues('a URL', file)
   const path = joinPath(rest.startsWith('/') ? '' : directory, rest.slice(rest.indexOf('?') + 1)) ?? ''
   const text = reader.text(path)
-  return text === undefined ? unreadValues(path, reader.revision(path)) : valuesInText(reader, path, text)
+  if (text !== undefined) {
+    const layers = valuesInText(reader, path, text, (line) => ({ file: path, line }))
+    return scheme === undefined ? layers : withoutFaults(layers)
+  }
+  // Anything but a plain path may be a pattern or a variable.
+  const isMissing = path !== '' && !reader.isFile(path) && /^[\w./ -]+$/.test(file)
+  const fault = isMissing ? ({ reason: 'missing', text: file } as const) : undefined
+  return { values: [], unread: [{ name: path, content: reader.revision(path), fault }] }
 }
 
 /** Directories and OCI repositories with these names are named after what they are, not after their chart. */
@@ -102,22 +122,10 @@ export function fleetValues(reader: ManifestReader, directory: string, helm: unk
   ])
 }
 
-/** An entry of a kustomization's `helmCharts`. Inline values win, unless `valuesMerge` says otherwise. */
-export function kustomizeChart(reader: ManifestReader, directory: string, entry: unknown): ChartUse {
-  const inline = inlineValues(valueAt(entry, 'valuesInline'))
-  const merge = inline.values.length === 0 ? '' : textAt(entry, 'valuesMerge')
-  const name = merge === 'replace' ? '' : textAt(entry, 'valuesFile')
-  const file = name === '' ? [] : [valuesInFile(reader, directory, name)]
-  return {
-    ...chartIdentity(textAt(entry, 'repo'), textAt(entry, 'name')),
-    releaseName: textAt(entry, 'releaseName') || 'release-name',
-    namespace: textAt(entry, 'namespace'),
-    installedByHelm: false,
-    ...concatLayers([
-      ...(merge === 'merge' ? [inline, ...file] : [...file, inline]),
-      ...textsAt(entry, 'additionalValuesFiles').map((path) => valuesInFile(reader, directory, path)),
-    ]),
-  }
+/** The `kubeVersion` and `apiVersions` that a section of an Application or an entry of `helmCharts` sets. */
+export function capabilitiesIn(section: unknown): Pick<ChartRelease, 'kubeVersion' | 'apiVersions'> {
+  const [kubeVersion, apiVersions] = [textAt(section, 'kubeVersion'), textsAt(section, 'apiVersions')]
+  return { ...(kubeVersion !== '' && { kubeVersion }), ...(apiVersions.length > 0 && { apiVersions }) }
 }
 
 /** The content of a chart's `Chart.yaml`. */

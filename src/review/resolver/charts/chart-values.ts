@@ -27,10 +27,11 @@ const MAX_SHOWN_KEYS = 5
 export function chartNotes(before: ChartUse, after: ChartUse): readonly string[] {
   const differing = (one: ChartUse, other: ChartUse): readonly string[] =>
     one.unread.filter((source) => !other.unread.some((same) => isSameJson(source, same))).map(({ name }) => name)
-  const notes = [...new Set([...differing(before, after), ...differing(after, before)])].map(
-    (name) =>
-      `The values of \`${after.releaseName}\` in \`${name}\` are encrypted or not in Git, so they are not compared`,
-  )
+  const notes = [...new Set([...differing(before, after), ...differing(after, before)])].map((name) => {
+    const isFaulty = [...before.unread, ...after.unread].some((one) => one.name === name && one.fault !== undefined)
+    const why = isFaulty ? 'may be invalid' : 'are encrypted or not in Git'
+    return `The values of \`${after.releaseName}\` in \`${name}\` ${why}, so they are not compared`
+  })
   if (before.chart !== after.chart || before.origin === after.origin) return notes
   return [
     ...notes,

@@ -11,6 +11,7 @@ import {
   type ValueLayers,
   valuesInFile,
   valuesInText,
+  withoutFaults,
 } from './chart-sources.ts'
 import { valueAtKey } from './set-values.ts'
 import { fluxChartOf } from './locations.ts'
@@ -113,11 +114,11 @@ function valuesInObject(
   const [, , quoted] = /^(["'])(.*)\1$/s.exec(text.trim()) ?? []
   const layers =
     targetPath === ''
-      ? valuesInText(reader, name, text)
+      ? valuesInText(reader, name, text, (line) => config.placeOf(reference, key, line))
       : valueAtKey(targetPath, quoted ?? text.trim(), quoted !== undefined)
   const known = reference.kind === 'Secret' ? { ...layers, secrets: layers.values } : layers
   return config.isApproximate(reference)
-    ? concatLayers([known, unreadValues(`${name}, as kustomize changes it`)])
+    ? concatLayers([{ ...known, ...withoutFaults(known) }, unreadValues(`${name}, as kustomize changes it`)])
     : known
 }
 
@@ -130,7 +131,7 @@ function application({ body, name }: ManifestObject, context: ReleaseContext): r
     if (isOnlyReference || (chart === '' && isSameRepository(url, context.repositoryUrl))) return []
     const readFile = (entry: string): ValueLayers => {
       const file = referencedValueFile(spec, entry, context.repositoryUrl)
-      return file.startsWith('/')
+      return file !== entry
         ? valuesInFile(context.reader, '', file)
         : unreadValues(entry.replace(/.*\/\/.*/s, 'a URL'), entry)
     }
