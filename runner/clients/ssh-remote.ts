@@ -57,63 +57,80 @@ export interface SshIdentity {
   readonly methods?: (user: string) => AnyAuthMethod[]
 }
 
-/** Runs scripts over SSH. Each machine's connection opens on first use and is reused. */
+/** Runs scripts over SSH. */
 export function sshRemote(dial: Dial, identity: SshIdentity, elevate: Elevate = sudoWith()): Remote {
-  const connections = new Map<string, Promise<Connection>>()
-  let closed = false
-
-  async function connection(target: SshTarget): Promise<Connection> {
-    if (closed) throw new Error('this remote is closed')
-    const expected = expectedKey(target, identity)
-    const name = `${target.user}@${target.address}:${target.port} ${expected}`
-    const present = connections.get(name)
-    if (present !== undefined) {
-      const usable = await present.catch(() => undefined)
-      if (usable?.open === true) return usable
-      // If several callers find the connection closed, only the first reopens it.
-      if (connections.get(name) !== present) return connection(target)
-    }
-    const opening = openConnection(target, expected, dial, identity, elevate)
-    connections.set(name, opening)
-    return opening
-  }
-
+  const pool = new ConnectionPool(dial, identity, elevate)
   return {
-    async run(target, script, parameters, { timeoutMs, signal }) {
-      signal?.throwIfAborted()
-      traceScript(`ssh ${target.user}@${target.address}`, script)
-      const text = scriptText(script, parameters)
-      const attempt = async () => (await connection(target)).run(text, timeoutMs, signal)
-      // A reboot is noticed only when the old connection is used, so retry once on a new one.
-      const result = (await attempt()) ?? (closed ? undefined : await attempt())
-      if (result === undefined) throw lostProblem(target, 'the connection closed before the script started')
-      return result
-    },
+    run: (target, script, parameters, options) => pool.run(target, script, parameters, options),
     async *download(target, path, options) {
       options.signal?.throwIfAborted()
-      yield* (await connection(target)).download(path, options)
+      yield* (await pool.get(target)).download(path, options)
     },
     async upload(target, path, content, options) {
       options.signal?.throwIfAborted()
-      await (await connection(target)).upload(path, content, options)
+      await (await pool.get(target)).upload(path, content, options)
     },
     async userSession(target, command, attach) {
-      const opened = await connection(target)
+      const opened = await pool.get(target)
       using streams = attach()
       return await opened.userSession(command, streams)
     },
     async sshConnection(target, { timeoutMs, signal }) {
       // sudo removes the variable, so a script cannot read it.
-      return (await (await connection(target)).exec('printenv SSH_CONNECTION', '', timeoutMs, signal)).stdout.trim()
+      return (await (await pool.get(target)).exec('printenv SSH_CONNECTION', '', timeoutMs, signal)).stdout.trim()
     },
     offeredHostKey: (address, port, signal) => offeredHostKey(dial, address, port, signal),
     isAddressInUse: (address, port) => isAddressInUse(dial, address, port),
-    async close() {
-      closed = true
-      const open = [...connections.values()]
-      connections.clear()
-      for (const one of open) (await one.catch(() => undefined))?.end()
-    },
+    close: () => pool.close(),
+  }
+}
+
+/** Each machine's connection opens on first use and is reused. */
+export class ConnectionPool {
+  readonly #connections = new Map<string, Promise<Connection>>()
+  readonly #dial: Dial
+  readonly #identity: SshIdentity
+  readonly #elevate: Elevate
+  #closed = false
+
+  constructor(dial: Dial, identity: SshIdentity, elevate: Elevate) {
+    this.#dial = dial
+    this.#identity = identity
+    this.#elevate = elevate
+  }
+
+  async get(target: SshTarget): Promise<Connection> {
+    if (this.#closed) throw new Error('this remote is closed')
+    const expected = expectedKey(target, this.#identity)
+    const name = `${target.user}@${target.address}:${target.port} ${expected}`
+    const present = this.#connections.get(name)
+    if (present !== undefined) {
+      const usable = await present.catch(() => undefined)
+      if (usable?.open === true) return usable
+      // If several callers find the connection closed, only the first reopens it.
+      if (this.#connections.get(name) !== present) return this.get(target)
+    }
+    const opening = openConnection(target, expected, this.#dial, this.#identity, this.#elevate)
+    this.#connections.set(name, opening)
+    return opening
+  }
+
+  async run(...[target, script, parameters, { timeoutMs, signal }]: Parameters<Remote['run']>): Promise<RemoteResult> {
+    signal?.throwIfAborted()
+    traceScript(`ssh ${target.user}@${target.address}`, script)
+    const text = scriptText(script, parameters)
+    const attempt = async () => (await this.get(target)).run(text, timeoutMs, signal)
+    // A reboot is noticed only when the old connection is used, so retry once on a new one.
+    const result = (await attempt()) ?? (this.#closed ? undefined : await attempt())
+    if (result === undefined) throw lostProblem(target, 'the connection closed before the script started')
+    return result
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    const open = [...this.#connections.values()]
+    this.#connections.clear()
+    for (const one of open) (await one.catch(() => undefined))?.end()
   }
 }
 
