@@ -20,7 +20,7 @@ import { trustsAnotherCa } from '../host/cluster-ca.ts'
 import { earliestCaExpiry, earliestCertificateExpiry } from './certificates.ts'
 import { nodeSettings } from './node-settings.ts'
 import { shellScript } from '../host/shell-script.ts'
-import { outputField, tryScript } from '../host/run-script.ts'
+import { isConnectionFailure, outputField, readScript } from '../host/run-script.ts'
 import { isInAnotherCluster, isInNoCluster, isInThisCluster } from '../../src/core/model/membership.ts'
 
 /** Enough for a login and a few file reads. Waiting longer would not wake a sleeping laptop. */
@@ -46,27 +46,25 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
   const { facts } = lan.distribution
   const device = facts.tailnetInterface(spec)
   try {
-    const result = await repeatRead(
-      lan.clock,
-      () =>
-        tryScript(lan, target, HOST_FACTS, { timeoutMs: INSPECT_TIMEOUT_MS, parameters: { TAILNET: device ?? '' } }),
-      isConnectionFailure,
-    )
-    // Partial output from a failing host would look like a freshly installed one.
-    if (result.exit !== 0) return UNREACHABLE
+    const stdout = await readScript(lan, target, HOST_FACTS, {
+      timeoutMs: INSPECT_TIMEOUT_MS,
+      parameters: { TAILNET: device ?? '' },
+      // The output holds a digest of the runner's registry logins.
+      quotable: () => '',
+    })
     const { address, port, user } = target
     // A machine that stays in the spec is reset when it joins. One that is leaving may belong to another cluster by
     // now.
     const isLeaving = !spec.machines.includes(machine) || spec.lifecycle === 'destroy'
-    const inOtherCluster = isLeaving && trustsAnotherCa(result.stdout, lan)
-    const disks = mountedDisks(result.stdout)
-    const reported = parseHostFacts(result.stdout, inOtherCluster ? undefined : ownerMark(spec, machine.name))
+    const inOtherCluster = isLeaving && trustsAnotherCa(stdout, lan)
+    const disks = mountedDisks(stdout)
+    const reported = parseHostFacts(stdout, inOtherCluster ? undefined : ownerMark(spec, machine.name))
     // Another cluster's state is never read or changed, so its format does not matter.
     if (!isInAnotherCluster(reported))
-      assertFormat('host', /^format=(.*)$/m.exec(result.stdout)?.[1] ?? '1', `${machine.name}:${HOST_FORMAT_FILE}`)
-    const tailnetAddress = /^address=([0-9.]{7,15})$/m.exec(result.stdout)?.[1]
+      assertFormat('host', /^format=(.*)$/m.exec(stdout)?.[1] ?? '1', `${machine.name}:${HOST_FORMAT_FILE}`)
+    const tailnetAddress = /^address=([0-9.]{7,15})$/m.exec(stdout)?.[1]
     // Host output is untrusted, and one invalid date would make the whole facts document invalid.
-    const until = z.iso.date().safeParse(/^until=(.*)$/m.exec(result.stdout)?.[1]).data
+    const until = z.iso.date().safeParse(/^until=(.*)$/m.exec(stdout)?.[1]).data
     return {
       reachable: true,
       ...(tailnetAddress !== undefined && facts.isTailnetAddress(lan.spec, machine, tailnetAddress)
@@ -77,7 +75,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
       login: { address, port, user },
       ...reported,
       ...(machine.kind === 'host' && !isLeaving && isInNoCluster(reported) ? await requirementFacts(target, lan) : {}),
-      ...(isLeaving || isInAnotherCluster(reported) ? {} : preparationFacts(result.stdout, reported, lan)),
+      ...(isLeaving || isInAnotherCluster(reported) ? {} : preparationFacts(stdout, reported, lan)),
       ...(Object.keys(disks).length === 0 ? {} : { disks }),
       ...(isInThisCluster(reported) && spec.machines.includes(machine) ? await updateFacts(spec, target, lan) : {}),
       ...(!isInAnotherCluster(reported) &&
@@ -89,7 +87,7 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
       ...(isInAnotherCluster(reported)
         ? {}
         : certificates(
-            result.stdout,
+            stdout,
             facts.renewsStoredKubeconfig(spec, machine) ? lan.keys.kubeconfig() : undefined,
             lan.clock.now(),
           )),
@@ -101,10 +99,6 @@ export async function hostFacts(spec: ClusterSpec, machine: Machine, lan: Lan): 
     if (error instanceof Problem && !FORMAT_PROBLEMS.has(error.code)) return UNREACHABLE
     throw error
   }
-}
-
-function isConnectionFailure(error: unknown): boolean {
-  return error instanceof Problem && (error.code === 'ssh.lost' || error.code === 'ssh.unreachable')
 }
 
 async function requirementFacts(target: SshTarget, lan: Lan): Promise<Pick<HostFacts, 'requirements'>> {
@@ -164,10 +158,10 @@ async function updateFacts(
   const which = upgrades.osPackages
   if (which === undefined) return {}
   const now = String(Math.round(lan.clock.now() / 1_000))
-  const { stdout } = await tryScript(lan, target, LIST_UPDATES, {
-    timeoutMs: UPDATES_TIMEOUT_MS,
-    parameters: { WHICH: which, NOW: now },
-    tolerate: 'all',
+  const options = { timeoutMs: UPDATES_TIMEOUT_MS, parameters: { WHICH: which, NOW: now } }
+  const stdout = await readScript(lan, target, LIST_UPDATES, options).catch((error: unknown) => {
+    if (error instanceof Problem) return ''
+    throw error
   })
   const listed = /^updates=(.*)$/m.exec(stdout)?.[1]
   const packages = (listed ?? '').split(' ').filter((name) => /^[a-z0-9][a-z0-9+.:-]{1,99}$/.test(name))

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs'
 import type { Lan } from '../lan/lan.ts'
-import { inspectionFailure, outputField, runScript } from './run-script.ts'
+import { outputField, readScript } from './run-script.ts'
 import { shellScript } from './shell-script.ts'
 import { targetOf } from './ssh-target.ts'
 
@@ -21,11 +21,7 @@ export interface HostProbe {
 export async function probeHost(name: string, lan: Lan): Promise<HostProbe> {
   const machine = lan.spec.machines.find((one) => one.name === name)
   if (machine === undefined) throw new TypeError(`${lan.spec.name} has no machine ${name}`)
-  const stdout = await runScript(lan, targetOf(machine, lan), PROBE, {
-    timeoutMs: TIMEOUT_MS,
-    lastLine: /^boot=\S+$/m,
-    failure: inspectionFailure(name),
-  })
+  const stdout = await readScript(lan, targetOf(machine, lan), PROBE, { timeoutMs: TIMEOUT_MS })
   const ownBootId = existsSync(BOOT_ID_FILE) ? readFileSync(BOOT_ID_FILE, 'utf8').trim() : undefined
   const bootId = outputField(stdout, 'boot')
   return {

@@ -1,6 +1,8 @@
-import { Problem } from '../../src/core/base/problem.ts'
+import { isProblem, Problem } from '../../src/core/base/problem.ts'
 import type { SshTarget } from '../../src/core/model/steps/host.ts'
+import type { Clock } from '../../src/ports/clock.ts'
 import type { Remote, RemoteResult } from '../clients/remote.ts'
+import { repeatRead } from '../clients/repeat-read.ts'
 import { type Hint, scriptProblem } from './script-problem.ts'
 
 /** The status with which ssh(1) reports a failure of its own. */
@@ -82,6 +84,28 @@ export async function runScript(hosts: Hosts, target: SshTarget, script: string,
   if (typeof known === 'function') throw known(quoted)
   const what = `${target.machine}: ${result.stderr.trim().replace(/^error: /, '')}`
   throw new Problem({ retry: 'later', ...known, what, where: target.machine })
+}
+
+/**
+ * Runs a script that only reads and prints `inspected` last, and repeats it after a failure in passing. Partial output
+ * is never returned, because a missing line would read as something that the host does not have.
+ * @throws as {@link runScript}
+ */
+export function readScript(
+  hosts: Hosts & { readonly clock: Clock },
+  target: SshTarget,
+  script: string,
+  options: Omit<ScriptOptions, 'mark'> & Pick<RunOptions, 'quotable'> & { readonly failure?: ScriptFailure },
+): Promise<string> {
+  const { failure = inspectionFailure(target.machine), signal } = options
+  const read = (): Promise<string> =>
+    runScript(hosts, target, script, { ...options, failure, lastLine: /^inspected$/m })
+  const isTransient = (error: unknown): boolean => isConnectionFailure(error) || isProblem(error, failure.code)
+  return repeatRead(hosts.clock, read, isTransient, signal)
+}
+
+export function isConnectionFailure(error: unknown): boolean {
+  return isProblem(error, 'ssh.lost') || isProblem(error, 'ssh.unreachable')
 }
 
 /** The failure of a script that only reads a host's state. */

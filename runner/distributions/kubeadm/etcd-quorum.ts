@@ -232,11 +232,11 @@ function controlPlanes(lan: Lan, except: string | undefined): readonly Machine[]
   return lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name !== except)
 }
 
-/** Returns `undefined` if etcd did not list its members. */
+/** Returns `undefined` if etcd did not list its members, or the output ends before the alarms. */
 function readState(stdout: string): EtcdState | undefined {
   const field = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(stdout)?.[1] ?? ''
   const list = Members.safeParse(parseJson(field('members')))
-  if (!list.success) return undefined
+  if (!list.success || !/^alarms=/m.test(stdout)) return undefined
   const health = Health.safeParse(parseJson(field('health')))
   const status = Status.safeParse(parseJson(field('status')))
   const up = new Set((health.data ?? []).flatMap((one) => (one.health ? [one.endpoint] : [])))

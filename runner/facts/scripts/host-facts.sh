@@ -60,4 +60,4 @@ source ../../host/scripts/mounted-disks.sh
 mounted_disks
 source ../../host/scripts/owner/trusted-ca.sh
 source ./certificates.sh
-exit 0
+echo inspected

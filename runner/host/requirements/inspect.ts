@@ -6,7 +6,7 @@ import type { SshTarget } from '../../../src/core/model/steps/host.ts'
 import { requirementsDigest } from '../../../src/core/planner/hosts/new-hosts.ts'
 import { unmetRequirements } from '../../../src/core/planner/hosts/requirements.ts'
 import type { Lan } from '../../lan/lan.ts'
-import { inspectionFailure, runScript } from '../run-script.ts'
+import { readScript } from '../run-script.ts'
 import { shellScript } from '../shell-script.ts'
 import { parseInspection } from './parse.ts'
 
@@ -34,7 +34,7 @@ export async function inspectRequirements(
   const needs = spec.lifecycle === 'destroy' ? undefined : blueprint(spec).hostNeeds?.(target.machine)
   if (needs === undefined) return undefined
   const from = clock.now()
-  const stdout = await runScript(lan, target, INSPECT, {
+  const stdout = await readScript(lan, target, INSPECT, {
     timeoutMs: TIMEOUT_MS,
     signal,
     parameters: {
@@ -45,10 +45,8 @@ export async function inspectRequirements(
       SYSCTLS: needs.sysctls.join(' '),
       PACKAGES: needs.conflictingPackages.join(' '),
     },
-    lastLine: /^inspected$/m,
     // The output holds the host's firewall rules.
     quotable: () => '',
-    failure: inspectionFailure(target.machine),
   })
   const host = parseInspection(stdout, { from, to: clock.now() })
   if (host.isMember && members !== true) return undefined

@@ -14,4 +14,4 @@ elif ensure_recent_lists && updates; then
   if [ "$WHICH" = all ] && [ -n "$partial" ]; then echo "incomplete=yes"; fi
 fi
 if reboot_required; then echo "restart=yes"; fi
-exit 0
+echo inspected

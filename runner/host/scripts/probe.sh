@@ -2,6 +2,7 @@
 
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 source ./dpkg-interrupted.sh
-echo "boot=$(cat /proc/sys/kernel/random/boot_id)"
+boot=$(cat /proc/sys/kernel/random/boot_id) || exit
+echo "boot=$boot"
 if ! dpkg_interrupted && [ ! -e /run/slipway-restart ]; then echo "settled=yes"; fi
-exit 0
+echo inspected

@@ -5,7 +5,7 @@ import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { ClusterLan, Lan } from '../../lan/lan.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import type { CheckContext } from '../verify/check.ts'
-import { runScript } from '../../host/run-script.ts'
+import { readScript } from '../../host/run-script.ts'
 
 const SCRIPT_TIMEOUT_MS = 30_000
 const PARALLEL_HOSTS = 16
@@ -36,7 +36,7 @@ export async function inspectHost(
   script: string,
   parameters: Readonly<Record<string, string>>,
 ): Promise<string> {
-  return await runScript(lan, targetOf(machine, lan), script, {
+  return await readScript(lan, targetOf(machine, lan), script, {
     timeoutMs: SCRIPT_TIMEOUT_MS,
     parameters,
     failure: {

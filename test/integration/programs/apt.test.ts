@@ -46,7 +46,8 @@ async function listUpdates(which: 'security' | 'all', afterSeconds = DAY_SECONDS
   now += afterSeconds
   const script = shellScript('host/scripts/list-updates.sh').replaceAll(/\/(var\/lib|run|boot)\//g, `${root}$&`)
   const env = { APT_CONFIG: join(root, 'apt.conf'), WHICH: which, NOW: String(now) }
-  return (await run(program('bash'), ['-c', script], { env })).stdout.split(/\s+/).filter((word) => word !== '')
+  const { stdout } = await run(program('bash'), ['-c', script], { env })
+  return stdout.split(/\s+/).filter((word) => word !== '' && word !== 'inspected')
 }
 
 beforeAll(async () => {

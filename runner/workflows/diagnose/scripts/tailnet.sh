@@ -2,3 +2,4 @@
 
 source ../../../host/scripts/tailnet-state.sh
 tailnet_state "$TAILNET"
+echo inspected

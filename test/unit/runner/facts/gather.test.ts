@@ -16,6 +16,8 @@ import { stubClient } from '../providers/proxmox/stub-client.ts'
 import { proxmoxApi } from '../../../../runner/providers/proxmox/connect.ts'
 import { kubeadm } from '../../../../runner/distributions/kubeadm/index.ts'
 
+const inspected = (stdout: string) => ({ exit: 0, stdout: `${stdout}\ninspected\n`, stderr: '' })
+
 test('reports only images before anything is created', async () => {
   await using site = await vmSite()
   const facts = await gatherFacts(site.spec, site.lan)
@@ -271,7 +273,7 @@ test('treats a cluster as destroyed if an optional host is offline or in another
     const laptop = host('laptop', { address: '10.4.0.77', optional })
     const run = async () => {
       if (stdout === undefined) throw new Problem({ code: 'ssh.unreachable', what: 'it is off', retry: 'now' })
-      return { exit: 0, stdout, stderr: '' }
+      return inspected(stdout)
     }
     const ended = { ...site.spec, lifecycle: 'destroy' as const, machines: [...site.spec.machines, laptop] }
     return gatherFacts(ended, { ...silent, remote: { ...silent.remote, run } })
@@ -293,7 +295,7 @@ test.each([
   const run = async () => {
     calls += 1
     if (calls <= failures) throw new Problem({ code, what: 'failed', retry: 'now' })
-    return { exit: 0, stdout: '', stderr: '' }
+    return inspected('')
   }
   const spec = homeSpec({ machines: [host('other')] })
   const clock = { now: () => calls * takesMs, sleep: async () => undefined }
@@ -309,7 +311,7 @@ test.each([
   const base = homeSpec({ machines: [laptop] })
   const spec = { ...base, machines: [laptop], upgrades: { ...base.upgrades, osPackages: 'all' as const } }
   const stdout = `kubeadm=yes\nmark=${ownerMark(spec, 'laptop')}\n${listed}`
-  const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
+  const remote = { run: async () => inspected(stdout) }
   await using site = await vmSite()
   const facts = await hostFacts(spec, laptop, { ...site.lan, spec, remote: { ...site.lan.remote, ...remote } })
   expect(facts?.updates).toEqual({ which: 'all', packages: ['curl'], unknown })
@@ -317,7 +319,7 @@ test.each([
 
 test('ignores an invalid date reported by a host', async () => {
   const told = async (stdout: string) => {
-    const remote = { run: async () => ({ exit: 0, stdout, stderr: '' }) }
+    const remote = { run: async () => inspected(stdout) }
     const laptop = host('laptop')
     // A machine that has left the spec is not inspected for requirements, which this remote could not answer.
     const spec = homeSpec({ machines: [host('other')] })

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import type { Remote, RemoteResult } from '../../../../runner/clients/remote.ts'
 import { EXIT } from '../../../../runner/host/exit-status.ts'
-import { outputField, runScript, tryScript } from '../../../../runner/host/run-script.ts'
+import { outputField, readScript, runScript, tryScript } from '../../../../runner/host/run-script.ts'
 import { Problem } from '../../../../src/core/base/problem.ts'
 import type { SshTarget } from '../../../../src/core/model/steps/host.ts'
 
@@ -21,6 +21,17 @@ test('returns the output, and gives a guarded script the marker and the fence', 
   const lan = hosts({ stdout: 'done\n' })
   expect(await runScript(lan, target, 'true', { ...options, mark: 'm', parameters: { A: 'b' } })).toBe('done\n')
   expect(lan.run).toHaveBeenCalledWith(target, 'true', { FENCE: '7', MARK: 'm', A: 'b' }, { timeoutMs: 1_000 })
+})
+
+test.each([
+  ['output that ends early', { stdout: 'os=debian\n' }, 'host.look', 3],
+  ['a failing script', { exit: 1, stdout: 'inspected\n' }, 'host.look', 3],
+  ['a closed connection', unreachable, 'ssh.unreachable', 3],
+  ['a refused login', new Problem({ code: 'ssh.login', what: 'refused', retry: 'never' }), 'ssh.login', 1],
+])('a read reports %s, and is repeated only if that can help', async (_, outcome, code, attempts) => {
+  const lan = { ...hosts(outcome), clock: { now: () => 0, sleep: async () => undefined } }
+  await expect(readScript(lan, target, '', { timeoutMs: 1_000 })).rejects.toMatchObject({ code })
+  expect(lan.run).toHaveBeenCalledTimes(attempts)
 })
 
 test.each([

@@ -108,6 +108,11 @@ alarms=memberID:11708184057801053081 alarm:NOSPACE
     expect(BigInt(`0x${state.members[0]!.id}`)).toBe(11708184057801053081n)
   })
 
+  test('does not take output that ends early for a cluster without alarms', async () => {
+    const cut = said(ANSWER.slice(0, ANSWER.indexOf('alarms=')))
+    expect((await etcdState(answering({ 'cp-1': cut, 'cp-2': said(ANSWER) }), context)).alarms).toEqual(['NOSPACE'])
+  })
+
   test('skips an unreachable control plane, and queries the affected one last', async () => {
     const away = new Problem({ code: 'ssh.unreachable', what: 'no route', retry: 'now' })
     expect((await etcdState(answering({ 'cp-1': away, 'cp-2': said(ANSWER) }), context)).members).toHaveLength(2)
