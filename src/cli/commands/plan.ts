@@ -3,6 +3,7 @@ import { planWithFacts } from '../../blueprint/versions.ts'
 import type { Facts } from '../../core/model/facts.ts'
 import type { Plan } from '../../core/model/plan.ts'
 import type { FileProblem, ProblemFields } from '../../core/base/problem.ts'
+import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { visible } from '../../core/report/escape.ts'
 import { terminalManifests } from '../../core/report/manifests.ts'
 import { terminalPlan, terminalProblems } from '../../core/report/terminal.ts'
@@ -18,6 +19,7 @@ import type { CommandSpec } from '../command.ts'
 import { asProblem } from '../output/failure.ts'
 import { type FactsSource, factsSource, readPlanFacts, whyAssumed } from '../workspace/facts-source.ts'
 import { sourceWarningText, missingHostKeysProblem } from '../workspace/gitops-source.ts'
+import { providerOutageProblem } from '../workspace/provider-outage.ts'
 import { findRunnerConfig, runnerWarningText } from '../workspace/runner-file.ts'
 
 interface Planned {
@@ -47,7 +49,11 @@ export const plan: CommandSpec<{
     'Changes nothing. Without `--facts`, the machines are inspected if there is a `runner.yaml`. Otherwise what would change is unknown: the plan says so, and shows the steps of a first build. Your own objects that a merge would add, change or delete are listed first; they do not affect the exit status.',
   output:
     "{ clusters: { cluster: string, problems: Problem[], facts: { from: 'live' | 'none' | 'file', document?: Facts }, plan?: Plan, denied: Problem[], rootChanges: string[] }[], manifests: { cluster: string, losses: DataLoss[], objects: ManifestChange[], notes: string[], warnings?: Problem[] }[] }",
-  exits: { 0: 'no changes', 1: 'error; there is no plan', 2: 'there are changes, or a node could not be inspected' },
+  exits: {
+    0: 'no changes',
+    1: 'error; there is no plan',
+    2: 'there are changes, or a node or Proxmox could not be inspected',
+  },
   async run({ options, args, globals, terminal, invocation, print, printError, json }) {
     const workspace = await openWorkspace(globals, terminal, options.at)
     const clusters = await readBuildable(workspace, args)
@@ -90,7 +96,7 @@ export const plan: CommandSpec<{
     const status =
       misread.length > 0 || planned.some(({ plan: found }) => found === undefined)
         ? 1
-        : planned.some(({ plan: found }) => (found?.steps.length ?? 0) > 0 || found?.unreachableHosts !== undefined)
+        : planned.some((one) => mayChange(one, specs))
           ? 2
           : 0
     const changed = planned.filter(({ plan: found }) => (found?.steps.length ?? 0) > 0)
@@ -113,6 +119,13 @@ export const plan: CommandSpec<{
     })
     return status
   },
+}
+
+/** True if the plan has steps, or could not cover every machine. */
+function mayChange({ cluster, plan: found, facts }: Planned, specs: readonly ClusterSpec[]): boolean {
+  if ((found?.steps.length ?? 0) > 0 || found?.unreachableHosts !== undefined) return true
+  const spec = specs.find(({ name }) => name === cluster)
+  return spec !== undefined && facts !== undefined && providerOutageProblem(spec, facts) !== undefined
 }
 
 function nextAfterPlan(reachable: boolean, apply: string): string {

@@ -32,6 +32,7 @@ import type { Call } from '../call.ts'
 import type { CommandSpec } from '../command.ts'
 import { readFacts } from '../workspace/facts-source.ts'
 import { missingHostKeysProblem } from '../workspace/gitops-source.ts'
+import { providerOutageProblem } from '../workspace/provider-outage.ts'
 import type { RunnerConfig } from '../../../runner/index.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { assertStatusOptions, onlyCluster, type StatusOptions } from '../status/options.ts'
@@ -50,6 +51,9 @@ import { apiOutage } from '../../core/model/facts/observations.ts'
 import { outageProblem } from '../../core/planner/outage.ts'
 import { unreachableHostsProblem } from '../../core/model/facts/unreachable-hosts.ts'
 
+/** With these problems, a plan without steps does not show that the cluster matches its spec. */
+const UNKNOWN_STATE: ReadonlySet<string> = new Set(['plan.host-unreachable', 'status.not-seen'])
+
 const WITHOUT_RUNNER =
   'If a runner serves this repository, run this command on its machine, open the dashboard, or comment `/slipway status` on a pull request.'
 
@@ -67,7 +71,7 @@ export const status: CommandSpec<StatusOptions> = {
     'Inspects the machines using `runner.yaml`. With `--database` or an admin URL, it shows what the app has recorded instead. Both list the apps and show drift from the applied spec. Only the app knows the last rollouts. `--pods` and `--watch` read only the Kubernetes API and the local journal; see [Watch and diagnose a cluster](../how-to/watch-and-diagnose.md). Changes nothing.',
   output:
     '{ clusters: { cluster: string, maintenance?: { since: string }, facts?: Facts, apps?: { items: { kind, namespace, name, state, reason?, ready: number, desired: number, images: string[], urls?: string[] }[], count: number, notes: string[] }, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, dumps?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean }[], drills?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean, failure?: { at: string, reason: string } }[], updates?: { result?: { state: string, since: string }, pending: Record<string, string> }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, maintenance?: true, commit?, pull?, job?: Job, silentSince?: string, facts?, apps?, rollouts?: { commit, pull?, title?, since, result?: { state, faults, workloads } }[], volumes?, drift?: { since: string, differences, remedy } }[] }',
-  exits: { 0: 'all clusters were inspected', 1: 'error' },
+  exits: { 0: 'all clusters were inspected', 1: 'error, or something could not be inspected' },
   async run(call) {
     const { options, args, globals, terminal, print, json } = call
     assertStatusOptions(call)
@@ -151,6 +155,7 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
   const details = planned.plan === undefined ? outage : undefined
   const unreachable = outage === undefined || isReported ? [] : [outageProblem(cluster, details)]
   const hosts = planned.plan && unreachableHostsProblem(planned.plan)
+  const vms = planned.plan && providerOutageProblem(spec, facts)
   const drift = unknown === undefined ? await liveDrift(spec, facts, config) : undefined
   return {
     cluster,
@@ -164,12 +169,7 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
     ...(await recordedUpdates(spec, config)),
     planOnlyNotes: rootAccessNotes(spec, true),
     ...(drift && { drift }),
-    problems: [
-      ...planned.problems,
-      ...unreachable,
-      ...(hosts === undefined ? [] : [hosts]),
-      ...(failure === undefined ? [] : [failure]),
-    ],
+    problems: [...planned.problems, ...unreachable, hosts, vms, failure].filter((one) => one !== undefined),
   }
 }
 
@@ -248,7 +248,7 @@ function statusText({
     .join('')
   const output = `${state}${notes}${problems.length === 0 ? '' : terminalProblems(problems)}`
   if (problems.length > 0 && plan === undefined) return output
-  if (plan?.steps.length === 0 && plan.unreachableHosts !== undefined) return output
+  if (plan?.steps.length === 0 && problems.some(({ code }) => UNKNOWN_STATE.has(code))) return output
   if (drift !== undefined) return `${output}${driftText(cluster, drift)}`
   // A note may name a difference that no plan corrects, such as the image of an existing VM.
   const hasFailedApp = apps?.items.some((app) => app.state === 'failed') === true

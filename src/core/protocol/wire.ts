@@ -453,6 +453,7 @@ const CurrentFacts = z.strictObject({
       z.strictObject({
         templates: z.array(z.int()).max(200).optional(),
         nodes: z.record(z.string().max(100), NodeOffer),
+        unread: z.array(z.string().max(120)).max(201).optional(),
         offline: z.record(z.string().max(100), z.array(z.int()).max(1000)).optional(),
         quorum: z.enum(['lost', 'minority', 'tied']).optional(),
       }),

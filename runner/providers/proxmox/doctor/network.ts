@@ -81,7 +81,7 @@ async function check(about: string, api: ProxmoxApi, attachment: Attachment): Pr
 
 /** A node lists only the bridges and VNets that the token has access to. */
 async function interfaceType(api: ProxmoxApi, node: string, bridge: string): Promise<unknown> {
-  const rows = await api.get(`/nodes/${node}/network?type=any_bridge`).catch(() => undefined)
+  const rows = await api.get(`/nodes/${node}/network?type=any_bridge`)
   const found: unknown = Array.isArray(rows) ? rows.find((row) => isRecord(row) && row['iface'] === bridge) : undefined
   return isRecord(found) ? found['type'] : undefined
 }

@@ -1,7 +1,6 @@
 import { isRecord, text } from '../../../../src/core/base/records.ts'
 import type { NodeCapacity } from '../../../../src/core/model/facts.ts'
 import type { Finding } from '../../../../src/core/health/finding.ts'
-import { Problem } from '../../../../src/core/base/problem.ts'
 import { checkCores, shortages } from '../../../../src/core/providers/proxmox/capacity.ts'
 import { deviceKey } from '../../../../src/core/providers/proxmox/devices.ts'
 import type { ClusterSpec } from '../../../../src/core/spec/cluster-spec.ts'
@@ -14,12 +13,10 @@ const NAME = /^[\w.-]{1,100}$/
 
 /**
  * The CPUs, free memory and storage of every online node, because a pull request may put a VM on any of them. Proxmox leaves
- * out the figures that the token may not read. A plan does not need them, so a failed request is not an error.
+ * out the figures that the token may not read.
  */
 export async function readCapacity(connection: string, api: ProxmoxApi): Promise<Record<string, NodeCapacity>> {
-  const response = await api.get('/cluster/resources').catch((error: unknown) => {
-    if (!(error instanceof Problem)) throw error
-  })
+  const response = await api.get('/cluster/resources')
   const rows = Array.isArray(response) ? response.filter(isRecord) : []
   const nodes = rows.filter(({ type, status, node }) => type === 'node' && status === 'online' && NAME.test(text(node)))
   return Object.fromEntries(

@@ -21,7 +21,7 @@ import type { ProxmoxApi, ProxmoxVm } from '../api.ts'
 import { templateFacts } from './template-facts.ts'
 import { readCapacity } from './capacity.ts'
 import { proxmoxApi } from '../connect.ts'
-import { offlineNodes, readNodes } from '../nodes.ts'
+import { ifReadable, offlineNodes, readNodes } from '../nodes.ts'
 import { readRemovalFacts } from './removal-facts.ts'
 import { type Unread, unreachableVms } from './unreachable-vms.ts'
 import { readOffer } from './offers.ts'
@@ -96,7 +96,10 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan, before?: Fac
       Object.assign(devices, mapped.devices)
       Object.assign(withoutIommu, mapped.withoutIommu)
       Object.assign(templates, await templateFacts(spec, connection, present, api))
-      Object.assign(capacity, await readCapacity(connection, api))
+      const resources = await ifReadable(readCapacity(connection, api))
+      Object.assign(capacity, resources)
+      if (resources === undefined)
+        offers[connection] = { ...offer, unread: [...(offer.unread ?? []), 'free resources'] }
     })
     if (error !== undefined) providerErrors[connection] = error.what.slice(0, MAX_ERROR_CHARACTERS)
     const hasHostKey = (name: string): boolean => lan.keys.hostKey(name) !== undefined

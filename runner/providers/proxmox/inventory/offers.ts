@@ -29,21 +29,27 @@ export async function readOffer(
     [...unread.keys()].filter((vmid) => unread.get(vmid) === node).toSorted((a, b) => a - b)
   const online = known.filter(({ node }) => !unreachable.includes(node))
   const names = sorted(online.map(({ node }) => node)).slice(0, MAX_NODES)
-  const nodes = await Promise.all(names.map(async (node) => [node, await readNodeOffer(api, node, vms)] as const))
+  const nodes = await Promise.all(names.map((node) => readNodeOffer(api, node, vms)))
+  const failed = nodes.flatMap((one) => one.failed)
   const templates = vms.filter(({ template }) => template).map(({ vmid }) => vmid)
   // A VM on an unreachable node may be a template.
   const hasAllTemplates = unread.size === 0 && templates.length <= MAX_NAMES
   const quorum = await readQuorum(api, known)
   return {
     ...(hasAllTemplates ? { templates } : {}),
-    nodes: Object.fromEntries(nodes),
+    nodes: Object.fromEntries(nodes.map(({ node, offer }) => [node, offer])),
+    ...(failed.length > 0 && { unread: failed }),
     ...(unreachable.length > 0 && { offline: Object.fromEntries(unreachable.map((node) => [node, idsOn(node)])) }),
     ...(quorum !== undefined && { quorum }),
   }
 }
 
-/** The storages and bridges that the token can use on a node. A list that cannot be read is left out. */
-async function readNodeOffer(api: ProxmoxApi, node: string, vms: readonly ProxmoxVm[]): Promise<NodeOffer> {
+/** The storages and bridges that the token can use on a node. Proxmox filters both lists, so no privilege explains a failure. */
+async function readNodeOffer(
+  api: ProxmoxApi,
+  node: string,
+  vms: readonly ProxmoxVm[],
+): Promise<{ readonly node: string; readonly offer: NodeOffer; readonly failed: readonly string[] }> {
   const [storages, interfaces] = await Promise.all([
     ifReadable(readStorages(api, node)),
     ifReadable(api.get(`/nodes/${node}/network?type=any_bridge`)),
@@ -68,11 +74,16 @@ async function readNodeOffer(api: ProxmoxApi, node: string, vms: readonly Proxmo
         .map((one) => one.storage),
     )
   const all = allowing()
-  return {
+  const offer = {
     ...(isComplete(all) ? { storages: { all, disks: allowing('images'), imports: allowing('import') } } : {}),
     ...(isComplete(inactiveStorages) ? { inactiveStorages } : {}),
     ...(isComplete(bridges) ? { bridges, mtus: Object.fromEntries(mtus) } : {}),
   }
+  const failed = [
+    ...(storages === undefined ? [`storages of ${node}`] : []),
+    ...(interfaces === undefined ? [`bridges of ${node}`] : []),
+  ]
+  return { node, offer, failed }
 }
 
 /** Every node has a storage and a bridge, so an empty list shows only that the token may not see them. */

@@ -2,6 +2,8 @@
 export interface ProxmoxOffer {
   readonly templates?: readonly number[]
   readonly nodes: Readonly<Record<string, NodeOffer>>
+  /** The lists that Proxmox failed to return, such as `storages of pve2`. No plan is checked against them. */
+  readonly unread?: readonly string[]
   /** The nodes that Proxmox cannot reach, with the IDs of their VMs. Absent if there are none. */
   readonly offline?: Readonly<Record<string, readonly number[]>>
   /**

@@ -22,12 +22,24 @@ export function offlineVm(facts: PlanFacts, machine: string): VmIdentity | undef
 
 /** `pve3 is offline` */
 function describeOutage(facts: PlanFacts, { connection, node }: VmIdentity): string {
-  return isOffline(facts, connection, node) ? `${node} is offline` : `Proxmox "${connection}" is unreachable`
+  return isOffline(facts, connection, node) ? `${node} is offline` : describeConnection(connection)
 }
 
-/** One phrase for each node or connection that hides VMs of the cluster. */
+function describeConnection(connection: string): string {
+  return `Proxmox "${connection}" is unreachable`
+}
+
+/** One phrase for each node or connection that hides VMs of the cluster, or lists that a plan is checked against. */
 export function outages(facts: PlanFacts): readonly string[] {
-  return [...new Set((facts.unreachableVms ?? []).map((vm) => describeOutage(facts, vm)))]
+  const { unreachableVms = [], providerErrors = {}, offers = {} } = facts
+  const phrases = [
+    ...unreachableVms.map((vm) => describeOutage(facts, vm)),
+    ...Object.keys(providerErrors).map(describeConnection),
+    ...Object.entries(offers).flatMap(([connection, { unread }]) =>
+      unread === undefined ? [] : `Proxmox "${connection}" did not list the ${listNames(unread)}`,
+    ),
+  ]
+  return [...new Set(phrases)]
 }
 
 const OUTAGES: Readonly<Record<string, string>> = {
