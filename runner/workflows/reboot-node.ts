@@ -16,6 +16,7 @@ import type { Lan } from '../lan/lan.ts'
 import { emergencyStop } from '../state/emergency-stop.ts'
 import { lockOutJobs } from '../state/job-lock.ts'
 import { fileKeystore } from '../state/keystore.ts'
+import { readMaintenance, recordMaintenance } from '../state/maintenance.ts'
 import { repositoryWithCredentials } from '../state/stored-clusters.ts'
 import { lockWriter } from '../state/writer-lock.ts'
 import { runId, runLocally, type RunView } from './apply/local-run.ts'
@@ -94,7 +95,12 @@ export async function rebootNode(request: RebootRequest, ui: RebootUi): Promise<
     let state = await observeNode(machine, probe.bootId, lan)
     // The executor skips the steps of an optional machine that does not come back, and calls that a success.
     const isDone = outcome === 'succeeded' && state.rebooted === true && state.cordonedBy !== 'slipway'
-    if (state.cordonedBy === 'slipway' && state.canTakePods && emergencyStop(keys) === undefined) {
+    const maintenance = readMaintenance(keys, spec.name)
+    if (maintenance !== undefined) {
+      // No step may start any more, so `maintenance end` takes the cordon over. It leaves a user's cordon alone.
+      const drained = [...new Set([...maintenance.drained, machine])]
+      if (state.cordonedBy !== null) recordMaintenance(keys, spec.name, { ...maintenance, drained })
+    } else if (state.cordonedBy === 'slipway' && state.canTakePods && emergencyStop(keys) === undefined) {
       const steps = plan.steps
         .filter(({ step }) => hasRole(step.kind, 'uncordon'))
         .map((one) => ({ ...one, after: [] }))

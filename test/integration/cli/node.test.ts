@@ -6,10 +6,12 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { clusterDirectory } from '../../../runner/state/file-keys.ts'
 import { lockOutJobs, tryLockForJob } from '../../../runner/state/job-lock.ts'
+import { readMaintenance } from '../../../runner/state/maintenance.ts'
 import { lockWriter } from '../../../runner/state/writer-lock.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { type E2eEnvironment, e2eEnvironment, FILE } from '../../e2e/environment.ts'
 import { kindsCoveredBy } from '../../e2e/step-coverage.ts'
+import { pauseCluster } from '../../support/maintenance.ts'
 import type { Ran } from '../../unit/cli/console.ts'
 import { runningCluster } from './running-cluster.ts'
 
@@ -211,6 +213,18 @@ describe('node reboot', () => {
     expect(applied(ran)).toEqual(['drain-node/w-1', 'uncordon-node/w-1'])
     expect(ran.json.at(-1)).toMatchObject({ outcome: 'stopped', rebooted: false, cordonedBy: null })
     expect([ran.status, await isCordoned('w-1')]).toEqual([130, false])
+  })
+
+  test('stops once if a maintenance begins, and leaves the cordon to its end', async () => {
+    const onOut = (line: string): void => void (/"step-done","step":"drain-node/.test(line) && pauseCluster(site.keys))
+    const ran = await cluster.runWith({ onOut }, 'node', 'reboot', 'home', 'w-1', '--yes', '--json')
+    expect(ran.json.filter(({ kind }) => kind === 'refused')).toMatchObject([
+      { problem: { code: 'maintenance.active' } },
+    ])
+    expect(ran.err).toContain('maintenance end home uncordons it')
+    expect(readMaintenance(site.keys, 'home')?.drained).toEqual(['w-1'])
+    expect((await cluster.run('maintenance', 'end', 'home')).status).toBe(0)
+    expect(await isCordoned('w-1')).toBe(false)
   })
 
   test('reports a node that stays cordoned because it is about to go down, and reboots no other', async () => {

@@ -1,4 +1,4 @@
-import { rebootNode, type RebootResult } from '../../../../runner/index.ts'
+import { fileKeystore, isInMaintenance, rebootNode, type RebootResult } from '../../../../runner/index.ts'
 import { IN_COMMAND, type Surface } from '../../../core/report/continuation.ts'
 import { terminalPlan, terminalProblems } from '../../../core/report/terminal.ts'
 import type { Call } from '../../call.ts'
@@ -81,7 +81,8 @@ export const nodeReboot: CommandSpec<RebootOptions> = {
           },
         },
       )
-      return report(result, name, remedy, call)
+      const afterPause = `  → ${call.invocation} maintenance end ${spec.name} uncordons it.\n`
+      return report(result, name, isInMaintenance(fileKeystore(config.state), spec.name) ? afterPause : remedy, call)
     } catch (error) {
       if (hasStarted) printError(`! ${name} may be cordoned.\n${remedy}`)
       throw error
