@@ -221,8 +221,8 @@ export async function checkApplied(commit: string, mirror: GitMirror, lan: Clust
     for (const object of await kube.list(apiVersion, kind)) {
       const found = read(object, lan.spec)
       if (found === undefined) continue
-      if (found.message !== undefined)
-        return { missing: publicMessage({ ...found, object: `${kind} ${object.metadata.name}` }) }
+      // The name of a user's own unit may hold a substituted Secret.
+      if (found.message !== undefined) return { missing: publicMessage({ ...found, object: `one ${kind}` }) }
       if (!found.decrypted) return { missing: '' }
       if (found.commit !== undefined && !(await containsCommit(found.commit, commit, mirror))) return { missing: '' }
     }

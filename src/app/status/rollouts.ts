@@ -49,6 +49,7 @@ export async function rolloutStatus(
     units: scopes.flatMap(({ units }) => units),
     objects: scopes.flatMap(({ objects }) => objects),
     nearby: scopes.flatMap(({ nearby = [] }) => nearby),
+    templated: scopes.flatMap(({ templated = [] }) => templated),
   }
   const origin = await originOf(app, repo, commit)
   return { cluster, ...origin, since, result, resultAt, earlier, held, closed, related, scope }

@@ -5,6 +5,7 @@ import type { RolloutStatus } from './rollout-record.ts'
 export interface Disclosure {
   /** Takes and returns a key as {@link objectKey} writes it. */
   object(key: string): string
+  reason(code: string): string
   container(name: string): string | undefined
   field(path: string): string | undefined
   detail(result: RolloutResult): string | undefined
@@ -13,6 +14,7 @@ export interface Disclosure {
 /** For the CLI and the signed-in dashboard. */
 export const EVERYTHING: Disclosure = {
   object: (key) => key,
+  reason: (code) => code,
   container: (name) => name,
   field: (path) => path,
   detail: ({ detail }) => detail,
@@ -45,8 +47,8 @@ const FIELD_NAMES: ReadonlySet<string> = new Set(
  * cluster, so a name only selects text that Git has. Without a scope, nothing is named.
  */
 export function publicDisclosure({ scope, closed }: Pick<RolloutStatus, 'scope' | 'closed'>): Disclosure {
-  const { units = [], objects = [], nearby = [] } = scope ?? {}
-  const inGit = [...units, ...objects, ...nearby]
+  const { units = [], objects = [], nearby = [], templated = [] } = scope ?? {}
+  const inGit = [...units, ...objects, ...nearby, ...templated]
   const isNameInGit = (name: string): boolean => inGit.some((one) => one.name === name)
 
   /** A chart names its objects after the release, and a controller its pods after the workload. */
@@ -77,6 +79,8 @@ export function publicDisclosure({ scope, closed }: Pick<RolloutStatus, 'scope' 
         name: partialName({ kind, namespace, name }),
       })
     },
+    // Any operator can write a condition. Kubernetes' convention for a reason is a constant in CamelCase.
+    reason: (code) => (/^[A-Z][A-Za-z0-9]*$/.test(code) ? code : 'Failed'),
     container: (name) => (isNameInGit(name) ? name : undefined),
     field(path) {
       const parts = path.split('.')

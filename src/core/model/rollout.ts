@@ -64,6 +64,8 @@ export const RolloutScope = z.object({
   objects: z.array(ScopeObject).max(ROLLOUT_LIMITS.objects),
   /** The releases beside a changed ConfigMap or Secret, and their workloads. They only give the readers names that are in Git. */
   nearby: z.array(ObjectName).max(ROLLOUT_LIMITS.units).optional(),
+  /** The changed objects whose names have variables. They only give the cluster's objects names that are in Git. */
+  templated: z.array(ObjectName).max(ROLLOUT_LIMITS.units).optional(),
   /** How many changed objects are missing from `objects`, because of its limit or because Git does not tell their names. */
   unlisted: z.int().positive().optional(),
   /** Units were left out, so the rollout cannot be seen to be healthy. */

@@ -16,7 +16,7 @@ import { folded } from './fit.ts'
 import { pullRequestNoun, type PullRequestPrefix } from './pull-request-prefix.ts'
 
 // These texts go to the forge and to notifications, and anything from the cluster can quote a Secret. So nothing here reads
-// `Fault.message`, and every other text of a result except a reason code passes `Style.show`.
+// `Fault.message`, and every other text of a result passes `Style.show`.
 
 /** Faults, workloads and other rollouts that one sentence names. */
 const MAX_NAMED = 3
@@ -289,7 +289,7 @@ function faultText(
   return [
     objectText(object, style),
     pods === undefined ? '' : ` has ${pods.ready} of ${pods.desired} new pods ready`,
-    `: ${style.name(reason)}`,
+    `: ${style.name(style.show.reason(reason))}`,
     shownContainer ? ` in container ${style.name(shownContainer)}` : '',
     shownField ? ` at ${style.name(shownField)}` : '',
   ].join('')

@@ -94,7 +94,11 @@ export function changedScope(
   }
   const unnamed = findings.filter(({ object, manifest }) => !object && manifest && !isWorkload(manifest)).length
   const nearby = nearbyReleases(comparison).slice(0, ROLLOUT_LIMITS.units).map(nameOf)
-  const scope = { engine, units: units.list, objects, ...(nearby.length > 0 && { nearby }) }
+  const templated = findings
+    .flatMap(({ manifest }) => (manifest?.id.includes('${') ? nameOf(manifest) : []))
+    .slice(0, ROLLOUT_LIMITS.units)
+  const names = { ...(nearby.length > 0 && { nearby }), ...(templated.length > 0 && { templated }) }
+  const scope = { engine, units: units.list, objects, ...names }
   return units.list.length === 0 ? undefined : limited(scope, unnamed)
 }
 

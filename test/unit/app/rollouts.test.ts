@@ -334,8 +334,9 @@ describe('publishing', () => {
 
   test('no output has a name that only the cluster has', async () => {
     const { h, sent, report } = await rolloutSite()
-    const { commit } = await mergeChange(h, appFile('web', 1))
-    const object = `Deployment ${PLANTED}/${PLANTED}`
+    const [templated = ''] = Object.values(appFile('${DOMAIN}-db', 1))
+    const { commit } = await mergeChange(h, { ...appFile('web', 1), 'clusters/home/apps/db.yaml': templated })
+    const object = `Deployment shop/${PLANTED}-db`
     const faults = [{ object, reason: 'Invalid', container: PLANTED, field: `data.${PLANTED}` }, ...FAILED.faults]
     await report(commit, { state: 'failed', faults, workloads: [{ object, ready: 0, desired: 1 }] })
     const { comments, checks, deployments } = h.forge
@@ -343,7 +344,7 @@ describe('publishing', () => {
       expect(JSON.stringify(output)).not.toContain(PLANTED)
       expect(JSON.stringify(output)).toContain('Invalid')
     }
-    expect(sent[0]?.text).toContain('Deployment shop/web')
+    expect(sent[0]?.text).toMatch(/^Deployment shop\/\$\{DOMAIN\}-db .*Deployment shop\/web/m)
     expect((await resultOf(h))?.faults).toEqual(faults)
   })
 

@@ -115,7 +115,8 @@ test.each(['watching', 'healthy', 'failed', 'blocked', 'not-applied', 'unknown']
     const fault = { object, reason: 'Invalid', field: 'data.hunter2', container: 'hunter2', unit: object }
     const result: RolloutResult = {
       state,
-      faults: [fault, fault, fault, fault],
+      faults: [{ ...fault, reason: 'hunter2' }, fault, fault, fault],
+      unproven: [{ object, reason: 'OnlyApplied' }],
       workloads: [{ object, ready: 0, desired: 1 }],
       cause: 'forbidden',
       detail: 'cannot list pods in namespace hunter2',

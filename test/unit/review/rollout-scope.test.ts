@@ -28,7 +28,7 @@ async function scopeOf(before: Files, edits: Readonly<Record<string, string | nu
     'home',
   )
   if (found === undefined) return undefined
-  const { units, objects, incomplete, nearby = [], unlisted } = RolloutScope.parse(found)
+  const { units, objects, incomplete, nearby = [], templated = [], unlisted } = RolloutScope.parse(found)
   const flags = ['followsGit', 'opaque', 'indirect', 'invalid'] as const
   return [
     ...units.map((unit) =>
@@ -46,6 +46,7 @@ async function scopeOf(before: Files, edits: Readonly<Record<string, string | nu
         `${one.removed ? '-' : '+'} ${objectKey(one)}${one.keeps === 'images' ? ' with the same images' : one.keeps === 'pods' ? ' with the same pods' : ''}`,
     ),
     ...nearby.map((one) => `near ${objectKey(one)}`),
+    ...templated.map((one) => `like ${one.kind} ${one.name}`),
     ...(unlisted ? [`${unlisted} unlisted`] : []),
     ...(incomplete ? ['incomplete'] : []),
   ]
@@ -209,7 +210,11 @@ describe("with the user's own Flux", () => {
   })
 
   test('an object whose name Git does not tell is counted', async () => {
-    expect(await scopeOf(own, { 'apps/named.yaml': object('Service', '${NAME}') })).toEqual([APPS_UNIT, '1 unlisted'])
+    expect(await scopeOf(own, { 'apps/named.yaml': object('Service', '${NAME}') })).toEqual([
+      APPS_UNIT,
+      'like Service ${NAME}',
+      '1 unlisted',
+    ])
   })
 
   test('breaking a file marks its unit and removes nothing, and repairing it is a rollout too', async () => {
@@ -223,7 +228,10 @@ describe("with the user's own Flux", () => {
       'apps/kustomization.yaml': kustomization([`https://example.org/base?ref=${ref}`]),
     })
     expect(await scopeOf({ ...own, ...based('v1') }, based('v2'))).toEqual([`${APPS_UNIT} opaque`])
-    expect(await scopeOf(own, { 'apps/named.yaml': deployment('${NAME}') })).toEqual([`${APPS_UNIT} opaque`])
+    expect(await scopeOf(own, { 'apps/named.yaml': deployment('${NAME}') })).toEqual([
+      `${APPS_UNIT} opaque`,
+      'like Deployment ${NAME}',
+    ])
   })
 
   test('more workloads than a rollout can list make it incomplete', async () => {

@@ -282,7 +282,7 @@ describe('checkApplied', () => {
     expect(await lookAt(apps(merged, unpruned))).toEqual({ applied: merged })
     const conditions = [{ type: 'ComparisonError', message: 'kustomize build failed' }]
     expect(await lookAt(apps(before, { conditions }))).toEqual({
-      missing: 'Application apps; `slipway status` shows the message',
+      missing: 'one Application; `slipway status` shows the message',
     })
     // A failed sync counts only for its own commit, because a revert may leave nothing to sync.
     const hook = { kind: 'Job', name: 'smoke', hookType: 'PostSync', hookPhase: 'Failed', message: 'a hook failed' }
