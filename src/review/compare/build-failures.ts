@@ -1,6 +1,6 @@
 import type { FileProblem } from '../../core/base/problem.ts'
 import { shorten } from '../../core/report/escape.ts'
-import type { BuildError, ResolvedManifests } from '../resolver/model.ts'
+import type { BuildError, Doubt, ResolvedManifests } from '../resolver/model.ts'
 
 const REMEDIES: Readonly<Record<BuildError['reason'], string>> = {
   syntax: 'Correct the YAML. An alias needs its anchor earlier in the same document.',
@@ -60,4 +60,14 @@ export function refusedReleases(before: ResolvedManifests, after: ResolvedManife
   const isNew = (error: (typeof errors)[number]): boolean =>
     buildFailures([{ before, after: { ...after, errors: [error] } }]).problems.length > 0
   return new Set(errors.filter(isNew).map(({ directory }) => directory))
+}
+
+const MAX_DOUBTS = 5
+
+/** A note for each of the first doubts that a change introduces, unless the same file has a certain error. */
+export function doubtNotes(before: ResolvedManifests, after: ResolvedManifests): readonly string[] {
+  const noteOf = ({ file, what }: Doubt): string => shorten(`Kustomize may refuse \`${file}\`: ${what}`, MAX_TEXT)
+  const [known, refused] = [new Set(before.doubts.map(noteOf)), new Set(after.errors.map(({ file }) => file))]
+  const notes = after.doubts.filter(({ file }) => !refused.has(file)).map(noteOf)
+  return [...new Set(notes)].filter((note) => !known.has(note)).slice(0, MAX_DOUBTS)
 }

@@ -15,7 +15,7 @@ import {
   storageSize,
 } from '../resolver/kinds.ts'
 import type { ChartUse, ManifestObject, ResolvedManifests, UnresolvedInput } from '../resolver/model.ts'
-import { refusedFiles, refusedReleases } from './build-failures.ts'
+import { doubtNotes, refusedFiles, refusedReleases } from './build-failures.ts'
 
 export const NO_CHANGES: ManifestChanges = { losses: [], objects: [], notes: [] }
 
@@ -85,6 +85,7 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
   // What these point to may have changed although they have not.
   const links = after.unresolved.filter(({ reason }) => reason === 'link' || reason === 'computed-path')
   const notes = [
+    ...doubtNotes(before, after),
     ...[...links, ...changedInputs].map(
       (input) =>
         `${capitalize(describeInput(input))}, so ${input.reason === 'variables' ? 'a rename would go unnoticed' : 'its objects are not compared'}`,

@@ -5,19 +5,10 @@ import { type Fields, isRecord, listAt, textAt, textsAt, valueAt } from '../../c
 import { groupOf } from '../../core/gitops/documents.ts'
 import { generatorFiles } from './config-data.ts'
 import { isClusterScoped } from './kinds.ts'
-import type { Build, BuildError, Kustomization, Resource } from './model.ts'
+import { FIELD_NAMES } from './kustomization-shape.ts'
+import type { Build, BuildError, Doubt, Kustomization, Resource } from './model.ts'
 import { missingPath, selector } from './patches.ts'
 import type { ManifestReader } from './reader.ts'
-
-/** @see kubernetes-sigs/kustomize, api/types/kustomization.go */
-export const FIELD_NAMES: ReadonlyMap<string, string> = new Map(
-  `apiVersion kind metadata openapi resources bases components crds namespace namePrefix nameSuffix patches
-  patchesStrategicMerge patchesJson6902 configMapGenerator secretGenerator generatorOptions helmGlobals helmCharts
-  helmChartInflationGenerator generators transformers validators configurations replacements vars labels commonLabels
-  commonAnnotations images imageTags replicas sortOptions buildMetadata`
-    .split(/\s+/)
-    .map((name) => [name.toLowerCase(), name]),
-)
 
 /** The line of a kustomization that has a text, not counting comments. */
 export function lineOf(reader: ManifestReader, file: string, text: string, which: 'first' | 'last' = 'first'): number {
@@ -77,6 +68,12 @@ function resourceId({ body }: Resource): string {
   return id
 }
 
+/** The objects that have the ID of an earlier one after a kustomization has moved them to one namespace. */
+export function collisionDoubts({ resources }: Build): readonly string[] {
+  const byId = Map.groupBy(resources.filter(hasKnownId), resourceId)
+  return [...byId.values()].flatMap(([, second]) => (second ? `${describe(second)} is in its namespace twice` : []))
+}
+
 /** Checks the objects that one kustomization collects. `file` is absent for the one that Flux generates. */
 export function checkDuplicates(reader: ManifestReader, resources: readonly Resource[], file?: string): void {
   const seen = new Map<string, Resource>()
@@ -98,12 +95,14 @@ export function checkDuplicates(reader: ManifestReader, resources: readonly Reso
 }
 
 /** Kustomize notices a duplicate key only when it prints the object, and a patch may have removed it by then. */
-export function duplicateKeys({ resources }: Build): readonly BuildError[] {
-  return resources.flatMap((one) => {
+export function duplicateKeys({ resources }: Build): readonly (BuildError | Doubt)[] {
+  return resources.flatMap((one): BuildError | Doubt | [] => {
     const { duplicateKeyLine: line, patches, isApproximate, file, body } = one
+    if (line === undefined) return []
     const isLocal = valueAt(body, 'metadata', 'annotations', 'config.kubernetes.io/local-config') !== undefined
-    if (line === undefined || patches.length > 0 || isApproximate === true || isLocal) return []
-    return { reason: 'duplicate-key', what: `${describe(one)} has the same key twice`, file, line }
+    const isCertain = patches.length === 0 && isApproximate !== true && !isLocal
+    const what = `${describe(one)} has the same key twice`
+    return isCertain ? { reason: 'duplicate-key', what, file, line } : { reason: 'doubt', what, file }
   })
 }
 

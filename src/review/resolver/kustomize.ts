@@ -4,7 +4,9 @@ import { kustomizeChart, transformCharts } from './charts/kustomize-charts.ts'
 import { asYaml11, groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
 import { imageOverride, withImages } from './images.ts'
 import { isClusterScoped } from './kinds.ts'
-import { checkDuplicates, checkFields, checkPatch, FIELD_NAMES, lineOf, rejectMissing } from './kustomize-errors.ts'
+import { checkDuplicates, checkFields, checkPatch, collisionDoubts, lineOf, rejectMissing } from './kustomize-errors.ts'
+import { FIELD_NAMES } from './kustomization-shape.ts'
+import { fieldDoubts, filesOutside, generatorDoubts, patchDoubts, referenceDoubts } from './kustomize-doubts.ts'
 import { labelSettings, withLabels } from './labels.ts'
 import { type Build, concatBuilds, EMPTY_BUILD, type Kustomization, type Resource, unresolvedBuild } from './model.ts'
 import { applyPatch, withBody, withScope } from './patches.ts'
@@ -26,17 +28,18 @@ export function kustomizationIn(reader: ManifestReader, directory: string): stri
  * have no content hash, and references between objects are not rewritten.
  * @param input - What the including kustomization has accumulated, if this one is a component.
  */
-export function kustomize(
-  reader: ManifestReader,
-  file: string,
-  parents: readonly string[] = [],
-  input: Build = EMPTY_BUILD,
-): Build {
+export function kustomize(reader: ManifestReader, file: string, parents: readonly string[] = [], input?: Build): Build {
   const compute = (): Build => buildKustomization(reader, file, parents, input)
-  return input === EMPTY_BUILD ? reader.reuse(['kustomize', file, ...parents].join('\0'), compute) : compute()
+  return input === undefined ? reader.reuse(['kustomize', file, ...parents].join('\0'), compute) : compute()
 }
 
-function buildKustomization(reader: ManifestReader, file: string, parents: readonly string[], input: Build): Build {
+function buildKustomization(
+  reader: ManifestReader,
+  file: string,
+  parents: readonly string[],
+  accumulated?: Build,
+): Build {
+  const input = accumulated ?? EMPTY_BUILD
   const text = reader.text(file)
   const parsed = text === undefined ? undefined : reader.parse(text)
   // Kustomize reads only the first document.
@@ -55,11 +58,18 @@ function buildKustomization(reader: ManifestReader, file: string, parents: reado
   const kustomization = { fields: withFieldNames(asYaml11(first)), file, directory: directoryOf(file) }
   const { fields } = kustomization
   checkFields(reader, kustomization)
+  const role = accumulated === undefined ? (parents.length === 0 ? undefined : 'resources') : 'components'
+  reader.doubt(file, fieldDoubts(reader, kustomization, role))
+  reader.doubt(file, filesOutside(reader, kustomization), 'outside')
   const chain = [...parents, file]
   const included = [...textsAt(fields, 'resources'), ...textsAt(fields, 'bases')].map((entry) =>
-    include(reader, kustomization, entry, chain, EMPTY_BUILD),
+    include(reader, kustomization, entry, chain),
   )
-  const own = concatBuilds([...included, generated(reader, kustomization)])
+  const collected = concatBuilds(included)
+  const generators = listAt(fields, 'configMapGenerator').length + listAt(fields, 'secretGenerator').length
+  reader.spend((generators * (generators + input.resources.length + collected.resources.length)) / 10)
+  reader.doubt(file, generatorDoubts(fields, concatBuilds([input, collected])))
+  const own = concatBuilds([collected, generated(reader, kustomization)])
   checkDuplicates(reader, [...input.resources, ...own.resources], file)
   const resources = own.resources.map((one) => ({ ...one, via: [...one.via, file] }))
   return transform(reader, kustomization, concatBuilds([input, { ...own, resources }]), chain)
@@ -78,18 +88,22 @@ function include(
   at: Kustomization,
   entry: string,
   chain: readonly string[],
-  input: Build,
+  accumulated?: Build,
 ): Build {
   const { file, directory } = at
+  const input = accumulated ?? EMPTY_BUILD
   reader.spend(1)
   if (REMOTE.test(entry)) {
     const remote = unresolvedBuild({ reason: 'remote', name: unversioned(entry), file, revision: digest(entry) })
     return concatBuilds([input, remote])
   }
   const path = joinPath(directory, entry)
-  if (path !== undefined && reader.isFile(path)) return concatBuilds([input, reader.manifest(path, 'kustomize')])
+  if (path !== undefined && reader.isFile(path)) {
+    if (accumulated !== undefined) reader.doubt(file, [`the component \`${path}\` is not a directory`])
+    return concatBuilds([input, reader.manifest(path, 'kustomize')])
+  }
   const nested = path === undefined ? undefined : kustomizationIn(reader, path)
-  if (nested !== undefined) return kustomize(reader, nested, chain, input)
+  if (nested !== undefined) return kustomize(reader, nested, chain, accumulated)
   // Flux and Argo CD can be told to ignore those of their own components that are missing.
   if (chain.length > 0) rejectMissing(reader, at, entry)
   return concatBuilds([input, unresolvedBuild({ reason: 'missing', name: path ?? entry, file, mayHoldData: false })])
@@ -142,6 +156,9 @@ export function transform(
   build = patch(reader, kustomization, build, [...merges, ...listAt(fields, 'patches')])
   reader.spend(build.resources.length + build.unresolved.length)
   build = rename(build, textAt(fields, 'namespace'), textAt(fields, 'namePrefix'), textAt(fields, 'nameSuffix'))
+  if (textAt(fields, 'namespace') !== '') reader.doubt(kustomization.file, collisionDoubts(build))
+  reader.spend(listAt(fields, 'replicas').length * build.resources.length)
+  reader.doubt(kustomization.file, referenceDoubts(fields, build))
   build = decorate(reader, build, fields)
   build = patch(reader, kustomization, build, listAt(fields, 'patchesJson6902'))
   return markTransformers(reader, kustomization, transformCharts(build, fields))
@@ -173,6 +190,8 @@ function patch(reader: ManifestReader, at: Kustomization, input: Build, entries:
       const value = Array.isArray(document.value) ? asYaml11(document) : document.value
       reader.spend((build.resources.length + build.unresolved.length) * (Array.isArray(value) ? value.length : 1))
       checkPatch(reader, at, build, value, entry)
+      reader.doubt(at.file, patchDoubts(build, value, valueAt(entry, 'target')))
+      if (document.duplicateKeyLine !== undefined) reader.doubt(at.file, ['a patch has the same key twice'])
       build = applyPatch(build, value, entry)
     }
   }

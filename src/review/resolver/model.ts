@@ -172,6 +172,11 @@ export interface BuildError {
   readonly path?: string
 }
 
+/** Something for which kustomize probably refuses a directory. Only Argo CD refuses a file that is `outside`. */
+export interface Doubt extends Pick<BuildError, 'what' | 'file'> {
+  readonly reason: 'doubt' | 'outside'
+}
+
 export interface ResolvedManifests {
   /** Every file that the engine reads: manifests, kustomizations, patches and generator inputs. Sorted. */
   readonly files: readonly string[]
@@ -181,6 +186,7 @@ export interface ResolvedManifests {
   readonly unresolved: readonly UnresolvedInput[]
   /** Each with the synced directory that it breaks, or the release if it is in Helm values. */
   readonly errors: readonly (BuildError & { readonly directory: string })[]
+  readonly doubts: readonly Doubt[]
   /** What was not followed because of the target's `within`. It is only compared. */
   readonly outside: readonly unknown[]
   /** The target's root object, if it is among the objects that it syncs. */

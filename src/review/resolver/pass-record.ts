@@ -1,5 +1,5 @@
 import { differingKeys } from '../../core/base/differing-keys.ts'
-import type { Build, BuildError } from './model.ts'
+import type { Build, BuildError, Doubt } from './model.ts'
 import { ancestors } from '../../core/base/paths.ts'
 
 /** Something that a pass learned: whether a file exists, its content, or the files below a directory. */
@@ -7,7 +7,7 @@ export interface Observation {
   readonly of: 'existence' | 'content' | 'directory'
   readonly path: string
   readonly asManifest?: true
-  readonly error?: BuildError
+  readonly error?: BuildError | Doubt
 }
 
 interface RecordedBuild {

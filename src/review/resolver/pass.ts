@@ -12,7 +12,9 @@ import { duplicateKeys } from './kustomize-errors.ts'
 import { localChart } from './charts/local-chart.ts'
 import {
   type Build,
+  type BuildError,
   concatBuilds,
+  type Doubt,
   type ManifestObject,
   type ResolvedManifests,
   type Resource,
@@ -45,6 +47,7 @@ interface Pass extends ReleaseContext {
   readonly sourceless: Set<ManifestObject>
   readonly unresolved: UnresolvedInput[]
   readonly errors: ResolvedManifests['errors'][number][]
+  readonly doubts: Doubt[]
   /** See {@link rootId}. The first tasks stand for that object, so it is not followed again. */
   readonly rootId: string | undefined
 }
@@ -98,6 +101,7 @@ function newPass(reader: ManifestReader, target: SyncTarget): Pass {
     sourceless: new Set(),
     unresolved: [],
     errors: [],
+    doubts: [],
     config: new ConfigData(reader),
     rootId: root && rootId({ ...target, root }),
   }
@@ -162,9 +166,12 @@ function finish(pass: Pass, { directories, outside }: Run, links: Links): Resolv
     unresolved,
     // What is missing may be behind a link.
     errors: errors.filter(({ path }) => path === undefined || reachedLinks(pass.reader, links, [path]).length === 0),
+    doubts: pass.doubts,
     outside,
   }
 }
+
+const isDoubt = (error: BuildError | Doubt): error is Doubt => error.reason === 'doubt' || error.reason === 'outside'
 
 const namespaceOf = ({ parent, namespace }: Task): string => parent?.namespace ?? namespace ?? 'flux-system'
 const sourcesOf = (task: Task): readonly ConfigReference[] => variableSources(task.sync.postBuild, namespaceOf(task))
@@ -185,8 +192,10 @@ function runSync(pass: Pass, task: Task): readonly Task[] {
   const known = reader.errors.length
   const build = reader.reuse(JSON.stringify([sync, file]), () => buildSource(reader, sync, file))
   if (isBuiltAsWritten(sync, build))
-    for (const error of [...reader.errors.slice(known), ...duplicateKeys(build)])
-      pass.errors.push({ ...error, directory: sync.directory })
+    for (const error of [...reader.errors.slice(known), ...duplicateKeys(build)]) {
+      if (!isDoubt(error)) pass.errors.push({ ...error, directory: sync.directory })
+      else if (error.reason !== 'outside' || sync.engine === 'argocd') pass.doubts.push(error)
+    }
   // A directory may hold its own variables.
   if (sourcesOf(task).length > 0)
     for (const one of build.resources) {

@@ -1,6 +1,6 @@
 import { digest } from '../../core/base/canonical.ts'
-import { type Fields, isRecord, textAt, valueAt } from '../../core/base/records.ts'
-import { groupKind, groupOf, mergePatch } from '../../core/gitops/documents.ts'
+import { type Fields, getOwn, isRecord, textAt, valueAt } from '../../core/base/records.ts'
+import { groupKind, groupOf, isSameJson, mergePatch } from '../../core/gitops/documents.ts'
 import type { Build, Resource } from './model.ts'
 import { strategicMerge } from './strategic-merge.ts'
 import { wholeMatcher } from '../../core/base/paths.ts'
@@ -37,7 +37,7 @@ function nameOf(body: unknown): Resource['aliases'][number] {
   return { name: textAt(body, 'metadata', 'name'), namespace: textAt(body, 'metadata', 'namespace') || 'default' }
 }
 
-function isPatchFor({ body, aliases }: Resource, patch: unknown): boolean {
+export function isPatchFor({ body, aliases }: Resource, patch: unknown): boolean {
   if (groupKind(body) !== groupKind(patch)) return false
   const patchTarget = nameOf(patch)
   return [...aliases, nameOf(body)].some(
@@ -119,6 +119,30 @@ export function missingPath(body: Fields, operations: readonly unknown[]): strin
     current = applyOperation(current, operation)
   }
   return undefined
+}
+
+/** The index of the first operation of a JSON patch that is malformed or probably fails, or -1. */
+export function failingOperation(body: Fields, operations: readonly unknown[]): number {
+  let current = body
+  return operations.findIndex((operation) => {
+    const [op, path] = [textAt(operation, 'op'), textAt(operation, 'path')]
+    const at = (pointer: string): unknown => segmentsOf(pointer).reduce(childAt, current)
+    const parent = at(path.replace(/\/[^/]*$/, ''))
+    // Kustomize adds annotations of its own while it builds.
+    const hasParent = (): boolean =>
+      isRecord(parent) || Array.isArray(parent) || path.startsWith('/metadata/annotations/')
+    const isApplicable: Readonly<Record<string, () => boolean>> = {
+      test: () => isSameJson(at(path) ?? null, valueAt(operation, 'value') ?? null),
+      add: hasParent,
+      replace: () => hasParent() && missingPath(current, [operation]) === undefined,
+      remove: () => at(path) !== undefined || /\/-\d*$/.test(path),
+      copy: () => at(textAt(operation, 'from')) !== undefined,
+      move: () => at(textAt(operation, 'from')) !== undefined,
+    }
+    const fails = !path.startsWith('/') || getOwn(isApplicable, op)?.() !== true
+    current = applyOperation(current, operation)
+    return fails
+  })
 }
 
 function applyOperation(body: Fields, operation: unknown): Fields {

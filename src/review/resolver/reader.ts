@@ -1,7 +1,16 @@
 import { type Fields, isRecord, textAt } from '../../core/base/records.ts'
 import { asYaml11, type ParsedFile } from '../../core/gitops/documents.ts'
 import { mentionsData } from './kinds.ts'
-import { type Build, type BuildError, concatBuilds, EMPTY_BUILD, type Resource, unresolvedBuild } from './model.ts'
+import { documentFaults } from './kustomization-shape.ts'
+import {
+  type Build,
+  type BuildError,
+  concatBuilds,
+  type Doubt,
+  EMPTY_BUILD,
+  type Resource,
+  unresolvedBuild,
+} from './model.ts'
 import {
   type FindBuild,
   type Observation,
@@ -25,7 +34,7 @@ export class ManifestReader {
   /** The files that it needed and that have not been fetched yet. */
   readonly needed = new Set<string>()
   /** In the order in which they were found. */
-  readonly errors: BuildError[] = []
+  readonly errors: (BuildError | Doubt)[] = []
   readonly #files: ReadonlyMap<string, string>
   readonly #texts: ReadonlyMap<string, string | undefined>
   readonly #parse: (text: string) => ParsedFile
@@ -72,9 +81,14 @@ export class ManifestReader {
   }
 
   /** Records an error of the current build, so that reusing the build repeats it. */
-  reject(error: BuildError): void {
+  reject(error: BuildError | Doubt): void {
     this.spend(1)
     this.#observe({ of: 'existence', path: error.file, error })
+  }
+
+  /** Does so for what is not certain. */
+  doubt(file: string, clauses: readonly string[], reason: Doubt['reason'] = 'doubt'): void {
+    for (const what of clauses) this.reject({ reason, what, file })
   }
 
   /** Does so for a file that the engine cannot parse. */
@@ -154,8 +168,9 @@ export class ManifestReader {
     if (oversized) return unresolvedBuild({ reason: 'unread', name: file, revision, mayHoldData: mentionsData(text) })
     const builds = documents.map((document): Build => {
       const [value, start] = [readBy === 'kustomize' ? document.value : asYaml11(document), document.line]
-      if (!isRecord(value)) return EMPTY_BUILD
       const identity = [textAt(value, 'kind'), textAt(value, 'metadata', 'name')]
+      if (readBy === 'kustomize') this.doubt(file, documentFaults(value))
+      if (!isRecord(value)) return EMPTY_BUILD
       // SOPS leaves keys readable, and a Secret has no `spec`.
       if (identity.some((field) => field.startsWith('ENC['))) {
         const mayHoldData = !('data' in value || 'stringData' in value)

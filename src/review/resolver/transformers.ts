@@ -3,6 +3,7 @@
 import { digest } from '../../core/base/canonical.ts'
 import { joinPath } from '../../core/base/paths.ts'
 import { isRecord, isSet, listAt, textAt, textsAt, valueAt } from '../../core/base/records.ts'
+import { replacementDoubts } from './kustomize-doubts.ts'
 import type { Build, Kustomization, Resource } from './model.ts'
 import { selector } from './patches.ts'
 import type { ManifestReader } from './reader.ts'
@@ -37,7 +38,7 @@ export function markTransformers(reader: ManifestReader, at: Kustomization, buil
       .flatMap((entry) =>
         textAt(entry, 'path') === '' ? [entry] : documentsOf(reader, at, textAt(entry, 'path')).flat(),
       )
-      .flatMap((replacement) => replacementEffects(reader, replacement, build)),
+      .flatMap((replacement) => replacementEffects(reader, at, replacement, build)),
     // References follow their objects, so `nameReference` changes nothing that is compared.
     ...documentsIn('configurations')
       .filter((document) => !isRecord(document) || Object.keys(document).some((key) => key !== 'nameReference'))
@@ -70,9 +71,16 @@ function transformerEffect(document: unknown): Effect {
   return { mayChange: everything, mark: { selects: everything, field: 'transformers', id: digest(document) } }
 }
 
-function replacementEffects(reader: ManifestReader, replacement: unknown, { resources }: Build): readonly Effect[] {
+function replacementEffects(
+  reader: ManifestReader,
+  { file }: Kustomization,
+  replacement: unknown,
+  build: Build,
+): readonly Effect[] {
   if (!isRecord(replacement)) return [transformerEffect(replacement)]
-  reader.spend(resources.length)
+  const { resources } = build
+  reader.spend(resources.length * (1 + listAt(replacement, 'targets').length))
+  reader.doubt(file, replacementDoubts(replacement, build))
   const { source, sourceValue } = replacement
   const sourceField = (textAt(source, 'fieldPath') || 'metadata.name').split('.')
   const values = resources.filter(selector(source)).map(({ body }) => valueAt(body, ...sourceField) ?? body)

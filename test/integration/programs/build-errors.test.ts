@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { parse, stringify } from 'yaml'
 import { buildFailures } from '../../../src/review/compare/build-failures.ts'
-import type { Files } from '../../support/manifests.ts'
+import { compareManifests } from '../../../src/review/compare/changes.ts'
+import { type Files, object } from '../../support/manifests.ts'
 import { ALL } from '../../support/wide-run.ts'
 import { resolve } from '../../unit/review/compare.ts'
 import { program } from './program.ts'
@@ -116,35 +118,176 @@ const TRICKY: readonly Edit[] = [
   [MAP, 'b: c', '<<: { b: c }\n  b: d'],
 ]
 
+/** The same, with the features that a certain error does not cover. */
+const RICH: Files = {
+  ...FILES,
+  [BASE]: `${FILES[BASE]}configMapGenerator:
+  - name: env
+    literals: [a=b, c=d]
+`,
+  'extra/kustomization.yaml': `apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+configMapGenerator:
+  - name: env
+    behavior: merge
+    literals: [e=f]
+`,
+  [K]: `${FILES[K]}components:
+  - ../extra
+namespace: shop
+labels:
+  - pairs: { team: a }
+images:
+  - name: web
+    newTag: "1.2"
+replicas:
+  - name: web
+    count: 3
+replacements:
+  - source: { kind: ConfigMap, name: map, fieldPath: data.b }
+    targets:
+      - select: { kind: Deployment }
+        fieldPaths: [spec.template.spec.containers.0.name]
+`,
+}
+
+/** Argo CD runs kustomize with its default options, as `isAccepted` does. */
+async function verdict(files: Files): Promise<'refused' | 'noted' | 'silent'> {
+  const [before, after] = [await resolve(RICH, 'argocd'), await resolve(files, 'argocd')]
+  if (buildFailures([{ before, after }]).problems.length > 0) return 'refused'
+  return compareManifests(before, after).notes.length > 0 ? 'noted' : 'silent'
+}
+
+const TWINS = ['a', 'b'].map((namespace) => object('Service', 'twin', '{}', `namespace: ${namespace}`)).join('---\n')
+
+const DOUBTFUL: readonly (readonly [string, Edit])[] = [
+  ['a tag that is a number', [K, '"1.2"', '1.2']],
+  ['a misspelt nested field', [K, 'newTag', 'newTog']],
+  ['a mapping in place of a list', [K, '  - pairs', '    pairs']],
+  ['an object without a name', [MAP, '  name: map', '  nome: map']],
+  ['a component of another kind', ['extra/kustomization.yaml', 'v1alpha1\nkind: Component', 'v1beta1']],
+  ['a component among the resources', [K, '  - map.yaml\n', '  - map.yaml\n  - ../extra\n']],
+  ['a merge into nothing', [BASE, 'name: env', 'name: other']],
+  ['a generator for an object that exists', [K, 'name: conf', 'name: map']],
+  ['a literal without a value', [BASE, 'a=b', 'a']],
+  ['a literal twice', [BASE, 'c=d', 'a=d']],
+  ['replicas of an unknown workload', [K, 'name: web\n    count', 'name: wab\n    count']],
+  ['a replacement without its source', [K, 'name: map, ', 'name: mop, ']],
+  ['a replacement without its target field', [K, 'containers.0.name', 'containers.0.nome']],
+  ['a missing transformer', [K, 'namespace: shop', 'transformers: [none.yaml]']],
+  ['an unknown JSON patch operation', [K, '"replace"', '"change"']],
+  ['a failing JSON patch test', [K, '"replace"', '"test"']],
+  ['a patch in another namespace', ['apps/size.yaml', 'name: web', 'name: web\n  namespace: other']],
+  ['a duplicate key in a patched object', [WEB, 'name: web # the server', 'name: web\n          a: b\n          a: c']],
+  ['a duplicate key in a patch', ['apps/size.yaml', 'metadata:', 'metadata:\nmetadata:']],
+  ['labels that are no mapping', [MAP, 'name: map', 'name: map\n  labels: a']],
+  ['a replacement with an empty source', [MAP, 'b: c', 'b: {}']],
+  ['a file outside the directory', [K, '[a.conf]', '[../base/web.yaml]']],
+  ['two objects that a namespace unites', [MAP, 'b: c\n', `b: c\n---\n${TWINS}`]],
+]
+
+test.each(DOUBTFUL)('%s is at least noted, and kustomize refuses it', async (_title, edit) => {
+  const files = edited(RICH, edit)
+  expect([isAccepted(files), await verdict(files)]).toEqual([false, expect.stringMatching(/refused|noted/)])
+})
+
+test('Flux may read a file outside the directory', async () => {
+  expect((await resolve(edited(RICH, [K, '[a.conf]', '[../base/web.yaml]']))).doubts).toEqual([])
+})
+
 type Mutation = (files: Files) => Files
 
-const mutation: fc.Arbitrary<Mutation> = fc.oneof(
-  fc.constantFrom(...TRICKY, ...REFUSED.map(([, edit]) => edit)).map(
-    (edit): Mutation =>
-      (files) =>
-        edited(files, edit),
-  ),
-  fc
-    .tuple(
-      fc.constantFrom(...Object.keys(FILES).filter((file) => file.endsWith('.yaml'))),
-      fc.noBias(fc.nat(999)),
-      fc.nat(2),
-      fc.constantFrom('', '\n', ': ', '- ', ' #', ...' \t:-"\'[]{},&*!|>?%@\\'.split('')),
-    )
-    .map(([file, position, removed, inserted]): Mutation => (files) => {
-      const [text, at] = [files[file]!, position % files[file]!.length]
-      return { ...files, [file]: text.slice(0, at) + inserted + text.slice(at + removed) }
-    }),
+const yamlFile = fc.constantFrom(...Object.keys(RICH).filter((file) => file.endsWith('.yaml')))
+const position = fc.noBias(fc.nat(999))
+
+const inFile = <T>(choice: fc.Arbitrary<T>, change: (text: string, at: number, chosen: T) => string) =>
+  fc.tuple(yamlFile, position, choice).map(([file, at, chosen]): Mutation => (files) => ({
+    ...files,
+    [file]: change(files[file] ?? '', at, chosen),
+  }))
+
+const knownEdit = fc.constantFrom(...TRICKY, ...[...REFUSED, ...DOUBTFUL].map(([, edit]) => edit)).map(
+  (edit): Mutation =>
+    (files) =>
+      edit[0] in files ? edited(files, edit) : files,
 )
 
-test('what kustomize accepts is never refused', { timeout: 600_000 }, async () => {
-  expect([isAccepted(FILES), (await resolve(FILES)).errors]).toEqual([true, []])
-  const repositories = fc
-    .array(mutation, { minLength: 1, maxLength: 2 })
-    .map((mutations) => mutations.reduce((files, mutate) => mutate(files), FILES))
-  const property = fc.asyncProperty(repositories, async (files) => {
-    const { problems } = await failures(files)
-    expect(problems.length > 0 && isAccepted(files) ? problems : []).toEqual([])
-  })
-  await fc.assert(property, { seed: 1, numRuns: ALL ? 1_500 : 40 })
+const typo = inFile(
+  fc.tuple(fc.nat(2), fc.constantFrom('', '\n', ': ', '- ', ' #', ...' \t:-"\'[]{},&*!|>?%@\\x'.split(''))),
+  (text, position, [removed, inserted]) => {
+    const at = position % (text.length || 1)
+    return text.slice(0, at) + inserted + text.slice(at + removed)
+  },
+)
+
+const lineEdit = inFile(
+  fc.constantFrom<(line: string) => readonly string[]>(
+    () => [],
+    (line) => [line, line],
+    (line) => [`  ${line}`],
+    (line) => [line.replace(/^ {2}/, '')],
+    (line) => ['---', line],
+  ),
+  (text, position, edit) =>
+    text
+      .split('\n')
+      .flatMap((line, at, all) => (at === position % all.length ? edit(line) : line))
+      .join('\n'),
+)
+
+/** Replaces one value of a document that is valid YAML. */
+const valueEdit = inFile(
+  fc.constantFrom<(value: unknown) => unknown>(
+    ...[undefined, null, 'other', 7, true, [], {}].map((replacement) => () => replacement),
+    (value) => [value],
+    (value) => ({ name: value }),
+  ),
+  (text, position, edit) => {
+    const places = (holder: unknown): (readonly [Record<string, unknown>, string])[] =>
+      typeof holder === 'object' && holder !== null
+        ? Object.entries(holder).flatMap(([key, value]) => [
+            [holder as Record<string, unknown>, key] as const,
+            ...places(value),
+          ])
+        : []
+    try {
+      const document: unknown = parse(text, { logLevel: 'error' })
+      const all = places(document)
+      const [holder, key] = all[position % all.length]!
+      holder[key] = edit(holder[key])
+      return stringify(document)
+    } catch {
+      return text
+    }
+  },
+)
+
+const fileEdit = fc.tuple(fc.constantFrom(...Object.keys(RICH).filter((file) => file !== K)), fc.boolean()).map(
+  ([file, isEmptied]): Mutation =>
+    (files) =>
+      isEmptied
+        ? { ...files, [file]: '' }
+        : Object.fromEntries(Object.entries(files).filter(([path]) => path !== file)),
+)
+
+const mutation = fc.oneof(...[knownEdit, typo, lineEdit, valueEdit].map((arbitrary) => ({ arbitrary, weight: 5 })), {
+  arbitrary: fileEdit,
+  weight: 1,
 })
+
+test(
+  'what kustomize accepts is never refused, and what it refuses is at least noted',
+  { timeout: 600_000 },
+  async () => {
+    expect([isAccepted(RICH), await resolve(RICH, 'argocd')]).toMatchObject([true, { errors: [], doubts: [] }])
+    const repositories = fc
+      .array(mutation, { minLength: 1, maxLength: 2 })
+      .map((mutations) => mutations.reduce((files, mutate) => mutate(files), RICH))
+    const property = fc.asyncProperty(repositories, async (files) => {
+      const found = await verdict(files)
+      // A note is right either way, which saves running kustomize.
+      expect(found).toBe(found === 'noted' ? found : isAccepted(files) ? 'silent' : 'refused')
+    })
+    await fc.assert(property, { numRuns: ALL ? 1_500 : 60 })
+  },
+)

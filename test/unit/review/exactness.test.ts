@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { previewScope } from '../../../src/review/preview-scope.ts'
-import { isComplete } from '../../../src/review/rendered-release.ts'
+import { compareRendered } from '../../../src/review/rendered-release.ts'
 import { localChart } from '../../support/local-chart.ts'
 import {
   type Files,
@@ -80,7 +80,8 @@ test.each([
     'apps/fields.yaml': 'images: []',
   }
   const scope = await scopeOf('flux', { ...files, ...bumped('1.0.0') }, bumped('2.0.0'))
-  expect(scope?.releases.map(({ after }) => isComplete(after))).toEqual([isExact])
+  const renders = { before: [], after: [], versions: {}, unstable: new Set<string>() }
+  expect(scope?.releases.map((one) => compareRendered('flux', one, renders).release.isExact)).toEqual([isExact])
   expect(scope?.objects).toMatchObject([{ approximate }])
 })
 
