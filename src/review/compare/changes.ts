@@ -103,7 +103,7 @@ export function compareManifests(before: ResolvedManifests, after: ResolvedManif
       : !isRefused(old.objects.get(input.owner?.id ?? '')),
   )
   return {
-    losses: [...losses, ...unresolvedLosses(judged, now)],
+    losses: [...losses, ...unresolvedLosses(judged, now), ...repairedValues(before, after)],
     objects,
     notes: [...new Set(notes)],
   }
@@ -311,6 +311,22 @@ function repairLoss(input: UnresolvedInput, now: Index): DataLoss {
     .filter((one) => one.mayHoldData && one.owner?.id === owner?.id)
     .map((one) => [inputKey(one), one.revision])
   return possibleLoss({ kind: 'the objects of', name, detail, file }, [input.revision, objects, inputs])
+}
+
+/** The same for a release whose values were invalid. The change that broke them needed no approval either. */
+function repairedValues(before: ResolvedManifests, after: ResolvedManifests): readonly DataLoss[] {
+  const brokenIn = ({ errors }: ResolvedManifests): ReadonlyMap<string, string> =>
+    new Map(errors.filter(({ reason }) => reason === 'values').map(({ directory, file }) => [directory, file]))
+  const stillBroken = brokenIn(after)
+  return [...brokenIn(before)].flatMap(([name, file]) => {
+    const uses = [
+      ...after.objects.flatMap(({ charts = [] }) => charts),
+      ...after.unresolved.flatMap(({ chart, installs }) => chart ?? installs?.use ?? []),
+    ].filter(({ releaseName, namespace }) => releaseKey(releaseName, namespace) === name)
+    if (stillBroken.has(name) || uses.length === 0) return []
+    const detail = 'its values were invalid, so the repair cannot be compared with those that it runs with'
+    return possibleLoss({ kind: 'Helm release', name, detail, file }, uses)
+  })
 }
 
 function describeInput({ reason, name, file, line }: UnresolvedInput): string {

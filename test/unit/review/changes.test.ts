@@ -102,6 +102,16 @@ test('names changed input that it cannot resolve, without quoting it or its cred
   expect(notes.join()).not.toContain('hunter2')
 })
 
+test('the repair of invalid Helm values needs approval', async () => {
+  const files = (values: string): Files => ({
+    'apps/db.yaml': release('{ valuesFrom: [{ kind: ConfigMap, name: values }] }'),
+    'apps/map.yaml': `${object('ConfigMap', 'values')}data: { values.yaml: '${values}' }`,
+  })
+  const broken = files('persistence: { enabled: true')
+  expect(lossesOf(await compare(broken, files('replicas: 2')))).toEqual(['maybe default/db'])
+  expect(lossesOf(await compare(broken, { 'apps/web.yaml': deployment('web', 2) }))).toEqual([])
+})
+
 test('the approval of a repair does not cover a later push that drops a claim', async () => {
   const repairs = [`${claim()}---\n${claim('music')}`, claim()]
   const changes = await Promise.all(repairs.map((text) => compare({ [PVC]: `${repairs[0]}a: [` }, { [PVC]: text })))
