@@ -43,7 +43,7 @@ export async function openRolloutStory(options: Parameters<typeof followFirstTut
     notifications,
     statusOf,
     /** Commits files on top of the default branch, and pushes them to a branch. `null` deletes a file. */
-    async push(branch: string, files: Readonly<Record<string, string | null>>, script = ''): Promise<string> {
+    push: async (branch: string, files: Readonly<Record<string, string | null>>, script = ''): Promise<string> => {
       await shell('git fetch -q origin && git checkout -q --detach origin/main')
       for (const [path, content] of Object.entries(files)) {
         mkdirSync(dirname(join(cwd, path)), { recursive: true })
@@ -55,7 +55,7 @@ export async function openRolloutStory(options: Parameters<typeof followFirstTut
       )
       return (await shell('git rev-parse HEAD')).trim()
     },
-    async result(pull: number, pattern: RegExp): Promise<string> {
+    result: async (pull: number, pattern: RegExp): Promise<string> => {
       const body = await comment(pull, pattern, RESULT_MS)
       console.log(`#${pull}: ${body.split('<details>')[0]}`)
       return body

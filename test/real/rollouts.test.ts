@@ -109,7 +109,7 @@ test(
     expect(await result(second, FAILED)).toMatch(/`default\/second` has 0 of 1 new pods ready: `ImagePullBackOff`/)
     expect(await result(helm, FAILED)).toMatch(/HelmRelease `default\/greeter`.*`UpgradeFailed`/)
     expect(await result(image, FAILED)).toMatch(/`default\/image`.*`ImagePullBackOff`/)
-    expect(await result(crash, FAILED)).toMatch(/`default\/crash`.*`CrashLoopBackOff`/)
+    expect(await result(crash, FAILED)).toMatch(/`default\/crash`.*`CrashLoopBackOff` in container `server`/)
     for (const pull of [first, third]) await result(pull, HEALTHY)
     await expect(shell('slipway sync home')).rejects.toThrow(/✖ home is not synced[^]*default\/(crash|greeter)/)
     expect(await shell('slipway status home || true')).toContain('HelmRelease default/greeter: UpgradeFailed')

@@ -50,6 +50,7 @@ export async function rolloutStatus(
     objects: scopes.flatMap(({ objects }) => objects),
     nearby: scopes.flatMap(({ nearby = [] }) => nearby),
     templated: scopes.flatMap(({ templated = [] }) => templated),
+    containers: scopes.flatMap(({ containers = [] }) => containers),
   }
   const origin = await originOf(app, repo, commit)
   return { cluster, ...origin, since, result, resultAt, earlier, held, closed, related, scope }

@@ -47,7 +47,7 @@ const FIELD_NAMES: ReadonlySet<string> = new Set(
  * cluster, so a name only selects text that Git has. Without a scope, nothing is named.
  */
 export function publicDisclosure({ scope, closed }: Pick<RolloutStatus, 'scope' | 'closed'>): Disclosure {
-  const { units = [], objects = [], nearby = [], templated = [] } = scope ?? {}
+  const { units = [], objects = [], nearby = [], templated = [], containers = [] } = scope ?? {}
   const inGit = [...units, ...objects, ...nearby, ...templated]
   const isNameInGit = (name: string): boolean => inGit.some((one) => one.name === name)
 
@@ -81,7 +81,7 @@ export function publicDisclosure({ scope, closed }: Pick<RolloutStatus, 'scope' 
     },
     // Any operator can write a condition. Kubernetes' convention for a reason is a constant in CamelCase.
     reason: (code) => (/^[A-Z][A-Za-z0-9]*$/.test(code) ? code : 'Failed'),
-    container: (name) => (isNameInGit(name) ? name : undefined),
+    container: (name) => (containers.includes(name) || isNameInGit(name) ? name : undefined),
     field(path) {
       const parts = path.split('.')
       const end = parts.findIndex((part) => !FIELD_NAMES.has(part.replace(/\[\d{1,3}\]$/, '')))

@@ -37,7 +37,7 @@ export interface RolloutStatus extends Omit<RolloutRecord, 'scope'>, RolloutOrig
   /** This rollout's results name these other rollouts, in `by` and `changedAgainBy`. */
   readonly related: readonly RolloutOrigin[]
   /** What this commit and those that blocked it change. Published texts take their names from it. */
-  readonly scope?: Pick<RolloutScope, 'units' | 'objects' | 'nearby' | 'templated'> | undefined
+  readonly scope?: Pick<RolloutScope, 'units' | 'objects' | 'nearby' | 'templated' | 'containers'> | undefined
 }
 
 export function rolloutState({ result }: Pick<RolloutRecord, 'result'>): RolloutState {

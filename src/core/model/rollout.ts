@@ -66,6 +66,8 @@ export const RolloutScope = z.object({
   nearby: z.array(ObjectName).max(ROLLOUT_LIMITS.units).optional(),
   /** The changed objects whose names have variables. They only give the cluster's objects names that are in Git. */
   templated: z.array(ObjectName).max(ROLLOUT_LIMITS.units).optional(),
+  /** The names of the changed workloads' containers, which may be published. */
+  containers: z.array(z.string().max(ROLLOUT_LIMITS.name)).max(ROLLOUT_LIMITS.units).optional(),
   /** How many changed objects are missing from `objects`, because of its limit or because Git does not tell their names. */
   unlisted: z.int().positive().optional(),
   /** Units were left out, so the rollout cannot be seen to be healthy. */

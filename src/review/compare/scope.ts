@@ -97,9 +97,23 @@ export function changedScope(
   const templated = findings
     .flatMap(({ manifest }) => (manifest?.id.includes('${') ? nameOf(manifest) : []))
     .slice(0, ROLLOUT_LIMITS.units)
-  const names = { ...(nearby.length > 0 && { nearby }), ...(templated.length > 0 && { templated }) }
+  const containers = [...new Set(findings.flatMap(({ manifest }) => (manifest ? containerNames(manifest) : [])))].slice(
+    0,
+    ROLLOUT_LIMITS.units,
+  )
+  const names = {
+    ...(nearby.length > 0 && { nearby }),
+    ...(templated.length > 0 && { templated }),
+    ...(containers.length > 0 && { containers }),
+  }
   const scope = { engine, units: units.list, objects, ...names }
   return units.list.length === 0 ? undefined : limited(scope, unnamed)
+}
+
+function containerNames(object: ManifestObject): readonly string[] {
+  return ['initContainers', 'containers']
+    .flatMap((list) => records(valueAt(podTemplate(object), 'spec', list)))
+    .map((container) => textAt(container, 'name').slice(0, ROLLOUT_LIMITS.name))
 }
 
 function nearbyReleases({ after, now, editedConfiguration }: Comparison): readonly ManifestObject[] {

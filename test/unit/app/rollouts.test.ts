@@ -348,6 +348,15 @@ describe('publishing', () => {
     expect((await resultOf(h))?.faults).toEqual(faults)
   })
 
+  test('a comment names a container that Git has', async () => {
+    const { h, report } = await rolloutSite()
+    const [[file, text] = ['', '']] = Object.entries(appFile('web', 1))
+    const { commit } = await mergeChange(h, { [file]: text.replace('[{"name":"web"', '[{"name":"proxy"') })
+    const faults = [{ object: 'Deployment shop/web', reason: 'CrashLoopBackOff', container: 'proxy' }]
+    await report(commit, { state: 'failed', faults, workloads: [] })
+    expect(JSON.stringify([...h.forge.comments])).toContain('in container `proxy`')
+  })
+
   test('an output that is refused neither stops nor delays the others, and they name the cure', async () => {
     const { h, sent, report } = await rolloutSite()
     const refusal = new Problem({ code: 'forge.forbidden', what: 'HTTP 403', remedy: 'Allow it.', retry: 'later' })
