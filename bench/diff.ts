@@ -9,7 +9,7 @@ import { APPS, deploymentFile, manifestRepository } from './manifest-repository.
 import { goal, median } from './measure.ts'
 
 const OBJECTS = 300
-const ROUNDS = 7
+const ROUNDS = 5
 const GOAL_RATIO = 1.2
 const VERSIONS = ['1.0.0', '1.1.0']
 
