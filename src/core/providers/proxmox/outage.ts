@@ -31,15 +31,29 @@ function describeConnection(connection: string): string {
 
 /** One phrase for each node or connection that hides VMs of the cluster, or lists that a plan is checked against. */
 export function outages(facts: PlanFacts): readonly string[] {
-  const { unreachableVms = [], providerErrors = {}, offers = {} } = facts
+  const { unreachableVms = [], providerErrors = {} } = facts
   const phrases = [
     ...unreachableVms.map((vm) => describeOutage(facts, vm)),
     ...Object.keys(providerErrors).map(describeConnection),
-    ...Object.entries(offers).flatMap(([connection, { unread }]) =>
-      unread === undefined ? [] : `Proxmox "${connection}" did not list the ${listNames(unread)}`,
-    ),
+    ...unreadLists(facts),
   ]
   return [...new Set(phrases)]
+}
+
+function unreadLists({ offers = {} }: PlanFacts): readonly string[] {
+  return Object.entries(offers).flatMap(([connection, { unread }]) =>
+    unread === undefined ? [] : `Proxmox "${connection}" did not list the ${listNames(unread)}`,
+  )
+}
+
+/** Accompanies other problems, because a rejected spec has no plan whose headline could name these lists. */
+export function uncheckedLists(facts: PlanFacts): readonly ProblemFields[] {
+  return unreadLists(facts).map((what) => ({
+    code: 'plan.provider-unreadable',
+    what: `${what}, so the spec may have more problems`,
+    remedy: 'Fix the other problems first. `slipway doctor` shows what Proxmox cannot list.',
+    retry: 'later',
+  }))
 }
 
 const OUTAGES: Readonly<Record<string, string>> = {

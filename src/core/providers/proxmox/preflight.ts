@@ -9,7 +9,7 @@ import { checkPassthrough } from './devices.ts'
 import { ownedVms, removedVms, type OwnedVm } from './instances.ts'
 import { leftoverRemoval } from './leftover.ts'
 import { checkNames } from './missing-names.ts'
-import { checkUnreachable, checkOutages, checkProxmoxQuorum } from './outage.ts'
+import { checkUnreachable, checkOutages, checkProxmoxQuorum, uncheckedLists } from './outage.ts'
 import { needsRestart, planProxmox } from './plan.ts'
 import { checkDestroyable, checkUnlocked } from './vm-blockers.ts'
 import { isInPlace, vmView, vmViews, type VmView } from './vm-view.ts'
@@ -28,7 +28,7 @@ export function proxmoxPreflight(context: PlanContext): readonly ProblemFields[]
   const destroyed = leaving.length === 0 ? [] : removedVms(spec, facts)
   const restarted = observed.filter(needsRestart)
   const changed = [...destroyed, ...restarted.map(({ provider }) => provider), ...plannedChanges(context)]
-  return [
+  const problems = [
     ...checkOutages(context),
     ...checkProxmoxQuorum(facts, changed),
     ...checkCopies(destroyed),
@@ -42,6 +42,7 @@ export function proxmoxPreflight(context: PlanContext): readonly ProblemFields[]
     ...checkCores(observed, facts.capacity),
     ...checkPassthrough(context),
   ]
+  return problems.length === 0 ? [] : [...problems, ...uncheckedLists(facts)]
 }
 
 /** The steps on Proxmox that need no drain. */

@@ -31,6 +31,12 @@ test('the plan rejects names that Proxmox does not have, and lists those that it
     expect(planWithFacts(spec, facts).problems).toMatchObject([{ code, remedy }])
     expect(planWithFacts(spec, { ...facts, offers: { lab: { nodes: {} } } }).problems).toEqual([])
   }
+  const unread = { ...facts, offers: { lab: { ...facts.offers!['lab']!, unread: ['bridges of pve2'] } } }
+  expect(planWithFacts(site.spec, unread).plan?.outages).toEqual(['Proxmox "lab" did not list the bridges of pve2'])
+  expect(planWithFacts(STORAGE, unread).problems).toMatchObject([
+    { code: 'plan.no-storage' },
+    { code: 'plan.provider-unreadable' },
+  ])
   // Listing the images of such a storage would fail.
   const spec = parsed(clusterText({ source: 'image: debian-13\n      imageStorage: isos' }))
   expect(planWithFacts(spec, await gatherFacts(spec, site.lan)).problems).toMatchObject([{ code: 'plan.no-storage' }])
