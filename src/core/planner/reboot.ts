@@ -11,7 +11,7 @@ import { createPlanContext } from './create-context.ts'
 import { blockedDrainNotes } from './disruption-budgets.ts'
 import { machineImpacts } from './impacts.ts'
 import { planDrain, planUncordon } from './upgrade.ts'
-import { observeCluster } from '../model/facts/observations.ts'
+import { apiOutage, observeCluster } from '../model/facts/observations.ts'
 import { ifPresent } from '../base/observed.ts'
 
 /** What a probe of the host found. */
@@ -62,10 +62,15 @@ function rebootableNode({ spec, facts }: PlanContext, view: MachineView): NodeFa
   const { machine, node, host } = view
   const unsafe = (reason: string, remedy: string): Problem =>
     new Problem({ code: 'reboot.unsafe', what: `cannot reboot ${machine.name}: ${reason}`, remedy, retry: 'later' })
+  const error = apiOutage(facts)?.error
+  const cause = error === undefined ? '' : ` (${error})`
   const byHand = `To reboot it without any check, run \`slipway ssh ${machine.name} -- sudo reboot\`.`
   const cluster = observeCluster(facts)
   if (cluster.state !== 'present')
-    throw unsafe('the Kubernetes API is unreachable, so it cannot be drained', `Run \`slipway doctor\`. ${byHand}`)
+    throw unsafe(
+      `the Kubernetes API is unreachable, so it cannot be drained${cause}`,
+      `Run \`slipway doctor\`. ${byHand}`,
+    )
   if (node === undefined || !isMember(view) || ifPresent(host)?.joining === true)
     throw unsafe(`it is not a node of ${spec.name}`, byHand)
   if (ifPresent(host)?.upgrading !== undefined)
