@@ -47,10 +47,10 @@ export class PretendedChanges {
     return { status: 200, body: '{"data":null}' }
   }
 
-  /** @returns `undefined` for a script that only reads. */
+  /** @returns `undefined` for a script that only reads, and for a machine that does not exist. */
   script({ machine }: SshTarget, script: string): RemoteResult | undefined {
     const [, command] = /(systemctl poweroff|systemctl reboot|^touch )/.exec(script) ?? []
-    if (command === undefined) return undefined
+    if (command === undefined || !Object.hasOwn(this.#vmids, machine)) return undefined
     if (command === 'systemctl poweroff') this.#setPower(machine, false)
     else {
       this.#record(`reboot ${machine}`)

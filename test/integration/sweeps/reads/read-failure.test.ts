@@ -65,7 +65,10 @@ function brokenRule(clean: Result, failed: Result, { lasts }: Fault): string | u
 describe.each(Object.entries(STATES))('with %s', (state, edit) => {
   beforeAll(() => cluster.merge(edit(cluster.built)))
 
-  test.for(COMMANDS)('$title gives the same result or names what it could not read', SEQUENTIAL, async (command) => {
+  // The gate runs each command in one of the two states.
+  const commands = COMMANDS.filter((_, at) => ALL || at % 2 === (state === HEALTHY ? 0 : 1))
+
+  test.for(commands)('$title gives the same result or names what it could not read', SEQUENTIAL, async (command) => {
     // The first run fills the recording. Its reads can finish in any order.
     await attempt(command)
     const clean = await attempt(command)

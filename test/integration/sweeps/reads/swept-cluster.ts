@@ -83,6 +83,8 @@ export async function sweptCluster() {
   })
   // The app would spin on the virtual clock.
   await site.serving.stop()
+  // It cannot be stopped twice.
+  site.serving.stop = async () => undefined
 
   const offer = readIdentity(keys)!.repositories[0]!
   const repository = repositoryOf(offer)
