@@ -28,6 +28,7 @@ import { volumeMaintenance } from '../volumes.ts'
 import { jobDenials } from '../../../src/core/policy/runner-denials.ts'
 import { apiOutage } from '../../../src/core/model/facts/observations.ts'
 import { unreachableHostsProblem } from '../../../src/core/model/facts/unreachable-hosts.ts'
+import { unobservedMachinesProblem } from '../../../src/core/providers/provider-outage.ts'
 
 export interface ApplyRequest {
   readonly config: RunnerConfig
@@ -140,7 +141,10 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
         : undefined
     if (plan.steps.length === 0) {
       await purgeExpired?.()
-      const unknown = unreachableHostsProblem(plan)
+      const coversVms = request.parts?.includes('vms') ?? true
+      const unknown =
+        unreachableHostsProblem(plan) ??
+        (coversVms ? unobservedMachinesProblem(spec, planned.plan, observed) : undefined)
       if (unknown === undefined) return { outcome: 'nothing-to-do' }
       return request.dryRun ? { outcome: 'planned' } : { outcome: 'invalid', problems: [unknown] }
     }

@@ -55,9 +55,13 @@ export async function mapHosts<T, R>(items: readonly T[], work: (item: T) => Pro
 }
 
 /** Turns an error into a finding, so that one failure does not end the other checks. */
-export function failedCheck(about: string, error: unknown): Finding {
+export function failedCheck(
+  about: string,
+  error: unknown,
+  fallbackRemedy: string = 'Fix the error, then run `slipway doctor` again.',
+): Finding {
   if (!(error instanceof Problem)) throw error
-  const { what, remedy = 'Fix the error, then run `slipway doctor` again.' } = error
+  const { what, remedy = fallbackRemedy } = error
   return { about, state: 'problem', what, remedy }
 }
 

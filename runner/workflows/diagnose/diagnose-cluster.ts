@@ -18,8 +18,11 @@ import { services } from './checks/services.ts'
 import { sops } from './checks/sops.ts'
 import { tailnet } from './checks/tailnet.ts'
 import { diagnoseImported } from './diagnose-imported.ts'
+import type { Power } from '../../lan/provider.ts'
 import { providersByKind } from '../../providers/index.ts'
 import { isInThisCluster } from '../../../src/core/model/membership.ts'
+
+const API_REMEDY = 'The API needs most of the control planes, so fix what is reported about them first.'
 
 /** Causes come before their effects. */
 const CHECKS: Readonly<Record<string, Check>> = {
@@ -47,10 +50,10 @@ export async function* diagnoseCluster(lan: ClusterLan): AsyncGenerator<Finding>
   }
   await lan.distribution.facts.refreshCredentials(lan)
   const [cluster, hosts] = await Promise.all([
-    kubeFacts(lan).catch((error: unknown) => failedCheck('API', error)),
+    kubeFacts(lan).catch((error: unknown) => failedCheck('API', error, API_REMEDY)),
     mapHosts(spec.machines, async (machine) => {
       const host = await hostFacts(spec, machine, lan)
-      return { machine, host, stoppedOn: host?.reachable === true ? undefined : await stoppedOn(machine, lan) }
+      return { machine, host, power: host?.reachable === true ? undefined : await readPower(machine, lan) }
     }),
   ])
   const { kubernetes, gitops } = 'about' in cluster ? {} : cluster
@@ -92,21 +95,17 @@ async function refusedVms(lan: Lan): Promise<readonly Finding[]> {
   ]
 }
 
-/** The hypervisor of a machine that is known to be powered off. The provider's checks report why that cannot be read. */
-async function stoppedOn(machine: Machine, lan: Lan): Promise<string | undefined> {
-  const power = await lan.providers[machine.kind].power(machine, lan).catch((error: unknown) => {
+/** The provider's checks report why a power state is unknown. An existing host has none. */
+function readPower(machine: Machine, lan: Lan): Promise<Power | 'unknown' | undefined> {
+  return lan.providers[machine.kind].power(machine, lan).catch((error: unknown) => {
     if (!(error instanceof Problem)) throw error
+    return 'unknown' as const
   })
-  return power?.isRunning === false ? power.node : undefined
 }
 
 function nodeFault(
   cluster: string,
-  {
-    machine,
-    host,
-    stoppedOn: hypervisor,
-  }: { machine: Machine; host: HostFacts | undefined; stoppedOn: string | undefined },
+  { machine, host, power }: { machine: Machine; host: HostFacts | undefined; power: Power | 'unknown' | undefined },
   kubernetes: KubernetesFacts | undefined,
 ): Finding | undefined {
   const { name } = machine
@@ -115,12 +114,14 @@ function nodeFault(
   const node = getOwn(kubernetes?.nodes ?? {}, name)
   if (kubernetes !== undefined && node === undefined)
     return { about, state: 'warning', what: `${name} has not joined`, remedy: `See \`slipway plan ${cluster}\`.` }
-  if (hypervisor !== undefined)
+  if (power !== 'unknown' && power?.isRunning === false)
     return {
       about,
       state,
-      what: `the VM of ${name} is stopped on ${hypervisor}`,
-      remedy: `Start it in Proxmox, or run \`slipway apply ${cluster}\`.`,
+      what: `the VM of ${name} is stopped on ${power.node}`,
+      remedy: machine.optional
+        ? 'Start it in Proxmox. A run skips an optional machine that is off.'
+        : `Start it in Proxmox, or run \`slipway apply ${cluster}\`.`,
     }
   if (host?.loginRefused === true)
     return {
@@ -136,7 +137,10 @@ function nodeFault(
       about,
       state,
       what: `${name} is unreachable over SSH`,
-      remedy: providersByKind[machine.kind].unreachableRemedy,
+      remedy:
+        power === 'unknown'
+          ? 'Proxmox did not report its VM either, so check its Proxmox node first.'
+          : providersByKind[machine.kind].unreachableRemedy,
     }
   if (node?.ready === false)
     return { about, state, what: `${name} is not Ready`, remedy: `Run \`kubectl describe node ${name}\`.` }

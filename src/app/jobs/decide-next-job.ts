@@ -14,6 +14,7 @@ import type { ProblemFields } from '../../core/base/problem.ts'
 import type { ClusterDocument, DesiredState, FactsDocument, JobDocument } from '../state/documents.ts'
 import { apiResponds } from '../../core/model/facts/observations.ts'
 import { hasHostReturned } from '../../core/model/facts/unreachable-hosts.ts'
+import { hasProviderReturned } from '../../core/providers/provider-outage.ts'
 
 /** The inputs of {@link decideNextJob}. */
 export interface ClusterState {
@@ -152,12 +153,15 @@ function isActive({ state }: Job): boolean {
 
 /** The plan of a job that has succeeded, if an outage made it leave something out. */
 function finishedInPart({ job, plan }: JobDocument): JobDocument['plan'] {
-  return job.state === 'succeeded' && (plan?.repairsOnly ?? plan?.unreachableHosts) !== undefined ? plan : undefined
+  return job.state === 'succeeded' && (plan?.repairsOnly ?? plan?.unreachableHosts ?? plan?.outages) !== undefined
+    ? plan
+    : undefined
 }
 
 function isFollowUpDue(current: JobDocument, facts: Facts): boolean {
   const plan = finishedInPart(current)
-  return plan !== undefined && apiResponds(facts) && (plan.repairsOnly === true || hasHostReturned(plan, facts))
+  if (plan === undefined || !apiResponds(facts)) return false
+  return plan.repairsOnly === true || hasHostReturned(plan, facts) || hasProviderReturned(plan, facts)
 }
 
 function hasNoLease({ cluster: { lease }, now }: PartialState): boolean {

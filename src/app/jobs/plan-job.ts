@@ -15,6 +15,7 @@ import { evaluatePolicy } from './evaluate-policy.ts'
 import { abandonedProblem } from '../tasks/abandoned-problem.ts'
 import { isUnplannable } from '../tasks/mark-unplannable.ts'
 import { unreachableHostsProblem } from '../../core/model/facts/unreachable-hosts.ts'
+import { unobservedMachinesProblem } from '../../core/providers/provider-outage.ts'
 
 /** How long a queued job may wait for a runner: a long weekend, but not so long that its plan is stale. */
 export const JOB_EXPIRY_MS = 4 * 24 * 3_600_000
@@ -73,7 +74,7 @@ export async function planJob(app: App, inputs: JobInputs, now: Instant): Promis
   }
   const stored = storedPlan(plan)
   if (plan.steps.length === 0) {
-    const unknown = unreachableHostsProblem(plan)
+    const unknown = unreachableHostsProblem(plan) ?? (facts && unobservedMachinesProblem(spec, plan, facts.facts))
     if (unknown !== undefined) return { job: waiting(unknown) }
     const notes = ['no changes were needed from the runner', ...(plan.notes ?? [])]
     return { plan: stored, job: { order, state: 'succeeded', progress: noProgress, notes } }

@@ -112,7 +112,7 @@ async function applyDecision(
       const planned = await planJob(app, { ...inputs, id: context.newId, desired, started: false }, now)
       if (action.kind === 'follow-up' && planned.job.state === 'succeeded' && action.current.plan !== undefined) {
         // That job was all that the cluster needed.
-        const { repairsOnly: _, unreachableHosts: __, ...plan } = action.current.plan
+        const { repairsOnly: _, unreachableHosts: __, outages: ___, ...plan } = action.current.plan
         return replaceJob(app, action.current, action.current.job, now, { plan, decidedFrom, turnsAt: undefined })
       }
       const log = { chunks: 0, characters: 0, dropped: 0 }

@@ -115,7 +115,9 @@ export function buildCheck(
 
 function describeExtent(plans: readonly Plan[]): string {
   if (plans.some(({ apiUnreachable }) => apiUnreachable)) return ' in part, without the Kubernetes API'
-  return plans.some((plan) => plan.unreachableHosts ?? plan.repairsOnly) ? ' in part, because of an outage' : ''
+  return plans.some((plan) => plan.unreachableHosts ?? plan.repairsOnly ?? plan.outages)
+    ? ' in part, because of an outage'
+    : ''
 }
 
 function deletionCheck(

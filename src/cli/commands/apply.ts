@@ -62,8 +62,8 @@ export const apply: CommandSpec<ApplyOptions> = {
     "one JSON document per line: { kind: 'plan', plan: Plan }, { kind: 'expired-volumes', volumes } if any would be purged, each RunEvent as it occurs, { kind: 'deploy-key', title, publicKey, page } when a key must be registered, and finally { kind: 'result', outcome: 'nothing-to-do' | 'planned' | 'declined' | 'succeeded' | 'incomplete' | 'stopped' | 'cancelled', job?, notes?: string[], remaining?: string[] }",
   exits: {
     0: 'the cluster matches the spec (with `--limit`, `--only` or `--skip`, the selected steps are done)',
-    1: 'error: the plan was denied or declined, a step failed, more steps turned out to be needed, or the API or a node stayed unreachable',
-    2: 'with `--dry-run`: there are changes, or a node could not be inspected',
+    1: 'error: the plan was denied or declined, a step failed, more steps turned out to be needed, or the API, a node or Proxmox stayed unreachable',
+    2: 'with `--dry-run`: there are changes, or a node or Proxmox could not be inspected',
     130: 'interrupted',
   },
   async run(call) {
@@ -184,14 +184,16 @@ function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>):
     case 'declined':
       print('Nothing was changed.\n')
       return 1
-    case 'succeeded':
-      print(isWhole ? `\n✔ ${cluster} matches its spec.\n\n` : '\n✔ The selected steps are done.\n\n')
+    case 'succeeded': {
+      const caveat = (result.facts.unreachableVms ?? []).length === 0 ? '' : ', apart from the VMs that are unreachable'
+      print(isWhole ? `\n✔ ${cluster} matches its spec${caveat}.\n\n` : '\n✔ The selected steps are done.\n\n')
       print(clusterState(result.facts))
       if (!isWhole) print(`\nNext: ${invocation} apply ${cluster}, for the rest\n`)
       else if (result.facts.imported === undefined)
         print(`\nNext: ${invocation} kubeconfig ${cluster} -o ${cluster}.kubeconfig\n`)
       else if (result.facts.imported.recorded !== undefined) print(`\nNext: ${invocation} status ${cluster}\n`)
       return 0
+    }
     case 'incomplete': {
       const { remaining = [], doubt } = result
       const why = doubt === undefined ? `it still needs ${listNames(remaining)}` : visible(doubt)
@@ -204,7 +206,7 @@ function report(cluster: string, result: ApplyResult, call: Call<ApplyOptions>):
       return INTERRUPTED
     case 'stopped':
       print(`\n✖ Stopped. Completed steps are kept. To resume, run: ${invocation} apply ${cluster}\n`)
-      print(`Next: follow the remedy (→) above, or read the full log: ${invocation} logs ${result.job}\n`)
+      print(`Next: fix the cause above, or read the full log: ${invocation} logs ${result.job}\n`)
       return terminal.interrupted.aborted ? INTERRUPTED : 1
     default:
       return result satisfies never

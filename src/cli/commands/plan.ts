@@ -19,7 +19,7 @@ import type { CommandSpec } from '../command.ts'
 import { asProblem } from '../output/failure.ts'
 import { type FactsSource, factsSource, readPlanFacts, whyAssumed } from '../workspace/facts-source.ts'
 import { sourceWarningText, missingHostKeysProblem } from '../workspace/gitops-source.ts'
-import { providerOutageProblem } from '../workspace/provider-outage.ts'
+import { providerOutageProblem } from '../../core/providers/provider-outage.ts'
 import { findRunnerConfig, runnerWarningText } from '../workspace/runner-file.ts'
 
 interface Planned {

@@ -32,7 +32,7 @@ import type { Call } from '../call.ts'
 import type { CommandSpec } from '../command.ts'
 import { readFacts } from '../workspace/facts-source.ts'
 import { missingHostKeysProblem } from '../workspace/gitops-source.ts'
-import { providerOutageProblem } from '../workspace/provider-outage.ts'
+import { providerOutageProblem } from '../../core/providers/provider-outage.ts'
 import type { RunnerConfig } from '../../../runner/index.ts'
 import { requireRunnerConfig } from '../workspace/runner-file.ts'
 import { assertStatusOptions, onlyCluster, type StatusOptions } from '../status/options.ts'
@@ -71,7 +71,7 @@ export const status: CommandSpec<StatusOptions> = {
     'Inspects the machines using `runner.yaml`. With `--database` or an admin URL, it shows what the app has recorded instead. Both list the apps and show drift from the applied spec. Only the app knows the last rollouts. `--pods` and `--watch` read only the Kubernetes API and the local journal; see [Watch and diagnose a cluster](../how-to/watch-and-diagnose.md). Changes nothing.',
   output:
     '{ clusters: { cluster: string, maintenance?: { since: string }, facts?: Facts, apps?: { items: { kind, namespace, name, state, reason?, ready: number, desired: number, images: string[], urls?: string[] }[], count: number, notes: string[] }, stepsLeft?: number, drift?: { differences: { machine?: string, summary: string }[], remedy: string }, backup?: { newest?: string, due: string, overdue: boolean, uncopied: boolean, copied?: string }, dumps?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean }[], drills?: { component: string, schedule: string, since: string, newest?: string, overdue: boolean, failure?: { at: string, reason: string } }[], updates?: { result?: { state: string, since: string }, pending: Record<string, string> }, problems: Problem[] }[] }; with --pods { clusters: { cluster: string, pods?: { namespace, name, status, healthy: boolean, ready: number, containers: number, restarts: number, createdAt, node?, message? }[], problems: Problem[] }[] }; from the app { clusters: { repo, cluster, orphaned, detached?: { since: string }, maintenance?: true, commit?, pull?, job?: Job, silentSince?: string, facts?, apps?, rollouts?: { commit, pull?, title?, since, result?: { state, faults, workloads } }[], volumes?, drift?: { since: string, differences, remedy } }[] }',
-  exits: { 0: 'all clusters were inspected', 1: 'error, or something could not be inspected' },
+  exits: { 0: 'every cluster was inspected, or is in maintenance', 1: 'error, or something could not be inspected' },
   async run(call) {
     const { options, args, globals, terminal, print, json } = call
     assertStatusOptions(call)

@@ -56,6 +56,9 @@ function createView(spec: BuiltSpec, facts: Facts, machine: Machine): MachineVie
   // The facts leave a machine out if neither its provider nor its host responded.
   const isOff =
     hostOutage(host) !== undefined || (host.state !== 'present' && presence === 'unobserved' && node?.ready !== true)
+  const cannotBeCreated =
+    presence === 'missing' && infrastructures.some((one) => one.isPlacedOffline(spec, facts, machine))
+  const skipped = machine.optional && (isOff || cannotBeCreated)
   return {
     machine,
     mark: ownerMark(spec, machine.name),
@@ -64,8 +67,8 @@ function createView(spec: BuiltSpec, facts: Facts, machine: Machine): MachineVie
     presence,
     host: wiped ? withoutRecipe(host) : host,
     ...optional('node', node),
-    rebuilt: wiped || (node !== undefined && (presence === 'missing' || node.leaving === true)),
-    skipped: machine.optional && isOff,
+    rebuilt: wiped || (node !== undefined && ((presence === 'missing' && !skipped) || node.leaving === true)),
+    skipped,
     unverified:
       !apiResponds(facts) &&
       host.state === 'absent' &&

@@ -123,7 +123,7 @@ export function planAwaitCluster({ spec, facts, machines }: PlanContext, draft: 
 }
 
 /** True if the machine was down before the run and no step brings it back, so that waiting for it could only fail. */
-function staysDown(view: MachineView, { steps }: PlanDraft): boolean {
+export function staysDown(view: MachineView, { steps }: PlanDraft): boolean {
   if (!isHostUnreachable(view) || view.node?.ready === true) return false
   return !steps.some(({ machine, step }) => machine === view.machine.name && hasRole(step.kind, 'boot', 'join', 'init'))
 }

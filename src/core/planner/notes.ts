@@ -33,6 +33,7 @@ export function planNotes(context: PlanContext): readonly string[] {
     ),
     ...unreachableApiNotes(context),
     ...unreachableHostNotes(context),
+    ...skippedNotes(context),
     ...hostNameNotes(context),
     ...platformNotes(context),
     ...deferredRemovalNotes(context),
@@ -139,6 +140,15 @@ function unreachableHostNotes({ machines }: PlanContext): readonly string[] {
       : [
           `${list(silent)} did not respond to SSH. The run inspects each host before changing it, and stops if it finds another cluster`,
         ]),
+  ]
+}
+
+/** A plan without steps lists no machines, so it would seem to cover these too. */
+function skippedNotes({ machines }: PlanContext): readonly string[] {
+  const names = machines.filter(({ skipped }) => skipped).map(({ machine }) => machine.name)
+  if (names.length === 0) return []
+  return [
+    `Skipped as optional and unreachable: ${listNames(names)}. Plan again when ${names.length === 1 ? 'it is' : 'they are'} back`,
   ]
 }
 

@@ -49,13 +49,19 @@ export function checkAgainstLastSeen(context: PlanContext): readonly ProblemFiel
   )
 }
 
-export function outageProblem(cluster: string, outage: ApiOutage | undefined): ProblemFields {
+/** @param causes - The outages of providers, which the user should end before considering a restore. */
+export function outageProblem(
+  cluster: string,
+  outage: ApiOutage | undefined,
+  causes: readonly string[] = [],
+): ProblemFields {
   const { error, lastSeen } = outage ?? {}
   const seen = lastSeen === undefined ? '' : `; it was ${describeLastSeen(lastSeen)}`
+  const first = causes.length === 0 ? '' : `Check first why ${causes.join(' and ')}. `
   return {
     code: API_UNREACHABLE,
     what: `the Kubernetes API of ${cluster} is unreachable, so what has to change is unknown${seen}${error === undefined ? '' : ` (${error})`}`,
-    remedy: `Run \`slipway doctor ${cluster}\` on the runner to find the cause. If a setting caused the outage, revert it on the machine itself. If most control planes are lost for good, restore a backup.`,
+    remedy: `${first}Run \`slipway doctor ${cluster}\` on the runner to find the cause. If a setting caused the outage, revert it on the machine itself. If most control planes are lost for good, restore a backup.`,
     retry: 'later',
   }
 }

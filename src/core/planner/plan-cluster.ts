@@ -77,7 +77,7 @@ export function planCluster(
   if (renews) return { plan: toPlan({ ...context, leaving: [] }, draft), problems: [] }
   if (repairs) {
     // An empty plan would say that the cluster matches its spec.
-    if (draft.steps.length === 0) return { problems: [outageProblem(spec.name, outage)] }
+    if (draft.steps.length === 0) return { problems: [outageProblem(spec.name, outage, outageFields(context).outages)] }
     return { plan: toPlan(context, draft), problems: [] }
   }
 

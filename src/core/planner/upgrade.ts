@@ -8,6 +8,7 @@ import { planSnapshot } from './backup.ts'
 import { isMember, isResponsive, type MachineView, type PlanContext } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { planHostPreparation } from './host.ts'
+import { staysDown } from './nodes.ts'
 import { controlPlaneVersion, needsUpgrade } from '../planning/needs-upgrade.ts'
 import { needsOsUpdates, planOsUpdates } from './updates.ts'
 import { hostOutage } from '../model/facts/observations.ts'
@@ -53,8 +54,23 @@ export function planUpgrades(context: PlanContext, draft: PlanDraft): void {
       const after = needsUpgrade(context, view) ? upgrade(view, previous, false) : previous
       return planMaintenance(context, draft, view, after)
     })
-  for (const view of machines)
-    if (isMember(view) && !view.skipped && view.node?.drained === true) planUncordon(context, draft, view)
+  const skipsDownNodes = due.length === 0 && onlyRestoresCapacity(context, draft)
+  for (const view of machines) {
+    if (!isMember(view) || view.skipped || view.node?.drained !== true) continue
+    if (!(skipsDownNodes && staysDown(view, draft))) planUncordon(context, draft, view)
+  }
+}
+
+/**
+ * True if machines join or dead ones leave, and no working node is disrupted. Joins and removals wait for every uncordon,
+ * so a drained node that never came back would block its own relief.
+ */
+function onlyRestoresCapacity({ machines, leaving }: PlanContext, draft: PlanDraft): boolean {
+  const members = new Set<string | undefined>(machines.filter(isMember).map(({ machine }) => machine.name))
+  const disruptive = disruptiveSteps(draft)
+  if (draft.steps.some(({ id, machine }) => members.has(machine) && disruptive.includes(id))) return false
+  if (leaving.some(({ node }) => node?.ready === true)) return false
+  return leaving.length > 0 || machines.some((view) => !isMember(view) && !view.skipped)
 }
 
 function needsReboot(context: PlanContext, view: MachineView): boolean {

@@ -54,7 +54,7 @@ export interface MachineView<M extends Machine = Machine> {
   readonly node?: NodeFacts
   /** Its Node is stale: the Node is removed and the machine joins again. */
   readonly rebuilt: boolean
-  /** An optional machine that is unreachable. This plan leaves it out. */
+  /** An optional machine that is unreachable, or whose Proxmox node is. This plan leaves it out. */
   readonly skipped: boolean
   /**
    * An owned, running instance that this runner has never logged in to, while no cluster is visible. Either its first

@@ -55,6 +55,8 @@ export interface Infrastructure {
   preflightDestroy(context: PlanContext): readonly ProblemFields[]
   /** Creates and starts instances, and plans every change that needs no drain. */
   plan(context: PlanContext, draft: PlanDraft): void
+  /** True if the machine's place, such as its Proxmox node, is offline, so that no instance can be created there. */
+  isPlacedOffline(spec: BuiltSpec, facts: PlanFacts, machine: Machine): boolean
   /** One phrase for each outage that hides instances of the cluster, such as `pve3 is offline`. */
   outages(facts: PlanFacts): readonly string[]
   /** A phrase for the outage that a preflight error is due to. `undefined` if the error has another cause. */

@@ -42,7 +42,8 @@ export function headline(plan: HeadlinePlan, beyond: BeyondPlan = {}): string {
 
 function describeChanges(plan: HeadlinePlan, beyond: BeyondPlan): string {
   if (plan.steps.length === 0 && beyond.maintenance !== undefined) return beyond.maintenance
-  if (plan.steps.length === 0 && plan.unreachableHosts !== undefined) return 'no known machine changes'
+  if (plan.steps.length === 0 && (plan.unreachableHosts ?? plan.outages) !== undefined)
+    return 'no known machine changes'
   if (plan.steps.length === 0) return beyond.changes === true ? 'no machine changes' : 'nothing to change'
   const record = beyond.changes === true ? undefined : importHeadline(plan.steps)
   if (record !== undefined) return record

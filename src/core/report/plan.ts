@@ -325,7 +325,7 @@ function openingParagraph(plan: PlanView, { durations = {}, components = [], man
   // The cluster does not match the spec until the engine has changed these.
   if (plan.steps.length === 0 && components.length + (manifests?.objects.length ?? 0) > 0) return ''
   if (plan.steps.length === 0)
-    return `${(plan.notes ?? plan.unreachableHosts) === undefined ? 'The cluster' : 'Everything that could be inspected'} matches the spec.`
+    return `${(plan.notes ?? plan.unreachableHosts ?? plan.outages) === undefined ? 'The cluster' : 'Everything that could be inspected'} matches the spec.`
   const { seconds } = estimate(plan, durations)
   const duration = formatEstimate(seconds)
   const disrupted = plan.machines.filter(({ change, impact }) => change === 'changes' && isDisruptive(impact))

@@ -116,3 +116,31 @@ test('what a run left out is planned when the node returns', async () => {
   await upload(outdated(resized))
   expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.moved' } })
 })
+
+/** The hosts still respond over SSH. */
+const withoutProxmox = (facts: Facts): Facts => ({
+  ...facts,
+  providerErrors: { lab: 'no response' },
+  machines: Object.fromEntries(Object.entries(facts.machines).map(([name, { vm: _, ...rest }]) => [name, rest])),
+})
+
+test('a resize that was merged while Proxmox is unreachable waits for it, and then for approval', async () => {
+  const { h, facts, upload } = await built()
+  await upload(withoutProxmox(facts))
+  await merged(h, { spec: RESIZED, branch: 'resize' })
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'status.not-seen' } })
+  await upload(facts)
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.moved' } })
+})
+
+test('a resize that a run left out is planned when Proxmox returns', async () => {
+  const { h, runner, facts, upload } = await built()
+  await upload(withoutProxmox(facts))
+  await merged(h, { spec: LABELLED, branch: 'label' })
+  const { order, fence } = await runner.take()
+  await runner.events(order.id, fence, numbered([{ kind: 'finished', outcome: 'succeeded', notes: [] }]))
+  await upload(withoutProxmox(facts))
+  expect(await jobOf(h)).toMatchObject({ state: 'succeeded' })
+  await upload(facts)
+  expect(await jobOf(h)).toMatchObject({ state: 'waiting', why: { code: 'plan.moved' } })
+})

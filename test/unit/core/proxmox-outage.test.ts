@@ -67,6 +67,14 @@ describe('with a VM on an offline node', () => {
     expect(headline(plan)).toMatch(/^pve3 is offline and the Kubernetes API is unreachable/)
   })
 
+  test('it is named as a cause if the API is unreachable and nothing can be repaired', () => {
+    const { kubernetes, gitops: _gitops, ...rest } = OFFLINE
+    const down: Facts = { ...rest, apiSilent: true, lastSeen: { at: rest.takenAt, kubernetes: kubernetes! } }
+    expect(problems(SPEC, down)).toMatchObject([
+      { code: 'plan.api-unreachable', remedy: expect.stringContaining('pve3 is offline') },
+    ])
+  })
+
   test('an optional machine is skipped, also by an upgrade', () => {
     const optional = cluster(vm('w-2', { ...W2, optional: true }))
     const later = { ...optional, kubernetes: { ...SPEC.kubernetes, version: '1.36.4' } }
@@ -76,6 +84,32 @@ describe('with a VM on an offline node', () => {
       expect(machines).toContain('w-1')
       expect(machines).not.toContain('w-2')
     }
+  })
+
+  test('an optional machine that has yet to be created there is skipped and named, and blocks nothing', () => {
+    const spec = cluster(
+      vm('w-2', W2),
+      vm('w-3', NEW),
+      vm('spare', { node: 'pve3', vmid: 414, address: '10.4.0.24', optional: true }),
+    )
+    const plan = planOf(spec, OFFLINE)
+    expect(plan.steps.map(({ id }) => id)).toContain('create-vm/w-3')
+    expect(plan.steps.filter(({ id, machine }) => machine === 'spare' || id.includes('pve3'))).toEqual([])
+    expect(plan.notes).toContainEqual(expect.stringMatching(/optional.*spare/))
+    expect(planOf(spec, RUNNING).steps.map(({ id }) => id)).toContain('create-vm/spare')
+  })
+
+  test('an optional machine keeps its Node while its VM cannot be recreated', () => {
+    const facts = { ...RUNNING, machines: { ...REACHABLE, 'w-2': {} }, offers: { lab: OFFER } }
+    expect(planOf(cluster(vm('w-2', { ...W2, optional: true })), facts).steps).toEqual([])
+  })
+
+  test('a run leaves a doubt about its size, unless it is optional or was removed', () => {
+    const facts = { ...OFFLINE, machines: { ...REACHABLE, 'w-2': { host: OBSERVED!.host! } } }
+    const doubt = (spec: BuiltSpec, after: Facts) => remainingDoubt(spec, planOf(spec, after), after)
+    expect(doubt(SPEC, facts)).toContain('pve3 is offline')
+    expect(doubt(cluster(vm('w-2', { ...W2, optional: true })), facts)).toBeUndefined()
+    expect(doubt(cluster(), WITHOUT_NODE)).toBeUndefined()
   })
 
   test('the cluster is not destroyed', () => {

@@ -5,7 +5,7 @@ import { selectedPlan } from '../../../runner/workflows/apply/limited-plan.ts'
 import { restorePlan, withOptionalWorkers } from '../../../runner/workflows/restore/restore-plan.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { compareWithSpec } from '../../../src/blueprint/drift.ts'
-import { remainingDoubt } from '../../../src/blueprint/remaining-steps.ts'
+import { remainingDoubt, remainingSteps } from '../../../src/blueprint/remaining-steps.ts'
 import { type Facts, type HostFacts, noFacts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
 import { headline } from '../../../src/core/report/plan-summary.ts'
@@ -43,6 +43,24 @@ test('adds a machine without waiting for a node that is down, but waits for one 
   const awaited = (ready: boolean) => planOf(added(spec), down(running(spec), 'w-1', { ready })).steps.at(-1)?.step
   expect(awaited(false)).toMatchObject({ nodes: ['cp-1', 'w-2', 'w-9'] })
   expect(awaited(true)).toMatchObject({ nodes: ['cp-1', 'w-1', 'w-2', 'w-9'] })
+})
+
+test('a drained node that stays down holds up changes to working nodes, but no join and no removal of a dead one', () => {
+  const drained = (facts: Facts): Facts => {
+    const { nodes, ...cluster } = facts.kubernetes!
+    const node = { ...nodes['w-1']!, drained: true, unschedulable: true } as const
+    return { ...facts, kubernetes: { ...cluster, nodes: { ...nodes, 'w-1': node } } }
+  }
+  const grown = added(spec)
+  const facts = drained(down(running(spec)))
+  const waits = (of: BuiltSpec, given: Facts = facts): boolean => ids(of, given).includes('uncordon-node/w-1')
+  const replaced = { ...grown, machines: grown.machines.filter(({ name }) => name !== 'w-2') }
+  const resized = { ...grown, machines: grown.machines.map((one) => (one.name === 'w-2' ? { ...one, cores: 9 } : one)) }
+  const restarted = { ...grown, mirrors: { ...spec.mirrors, containerImages: { 'docker.io': 'http://10.4.0.5:5000' } } }
+  expect([waits(grown), waits(replaced, down(facts, 'w-2'))]).toEqual([false, false])
+  expect([spec, replaced, resized, restarted].map((one) => waits(one))).toEqual([true, true, true, true])
+  expect(waits(grown, drained(running(spec)))).toBe(true)
+  expect(remainingSteps(grown, planOf(grown, facts), drained(running(grown)))).toEqual(['uncordon-node/w-1'])
 })
 
 test('starts a stopped VM and waits for its node, without preparing it again', () => {

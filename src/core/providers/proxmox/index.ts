@@ -5,7 +5,7 @@ import { formatSubnet, parseAddress, subnetOf } from '../../base/ipv4.ts'
 import type { Provider } from '../provider.ts'
 import { ownedVms, removedVms, toInstance } from './instances.ts'
 import { proxmoxNotes } from './notes.ts'
-import { offlineVm, outageBehind, outages } from './outage.ts'
+import { isPlacedOffline, offlineVm, outageBehind, outages } from './outage.ts'
 import { describeSize, needsRestart, planProxmox, planResize } from './plan.ts'
 import { checkMachine, preflightDestroy, proxmoxPreflight } from './preflight.ts'
 import { proxmoxSpec } from './spec.ts'
@@ -74,6 +74,7 @@ export const proxmox: Provider<VirtualMachine> = {
     preflight: proxmoxPreflight,
     preflightDestroy,
     plan: planProxmox,
+    isPlacedOffline,
     outages,
     outageBehind,
     notes: proxmoxNotes,

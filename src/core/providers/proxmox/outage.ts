@@ -13,6 +13,12 @@ function isOffline({ offers = {} }: PlanFacts, connection: string, node: string)
   return getOwn(getOwn(offers, connection)?.offline ?? {}, node) !== undefined
 }
 
+export function isPlacedOffline({ providers }: BuiltSpec, facts: PlanFacts, machine: Machine): boolean {
+  if (machine.kind !== 'vm') return false
+  const provider = getOwn(providers, machine.provider)
+  return provider !== undefined && isOffline(facts, provider.connection, machine.node)
+}
+
 /** The machine's VM, if it is on an offline node. */
 export function offlineVm(facts: PlanFacts, machine: string): VmIdentity | undefined {
   return facts.unreachableVms?.find(

@@ -188,6 +188,11 @@ test('any one read may fail once, and doctor names a VM that is stopped', async 
   expect(findings).toContainEqual(
     expect.objectContaining({ state: 'problem', what: 'the VM of cp-1 is stopped on pve1' }),
   )
+  control.setFaults({ serverError: { probability: 1 } })
+  for await (const finding of diagnoseCluster(site.lan)) findings.push(finding)
+  expect(findings).toContainEqual(
+    expect.objectContaining({ what: 'cp-1 is unreachable over SSH', remedy: expect.stringContaining('Proxmox node') }),
+  )
 })
 
 test('a connection moves on to its fallbacks, verifies them, and repeats no write', async () => {
