@@ -175,6 +175,33 @@ describe('kubeadm on VMs', () => {
     expect((await cluster.run('node', 'remove', 'home', 'w-2')).out).toContain('no plan: home is in maintenance')
   })
 
+  test('no command reports success while a node or Proxmox cannot be inspected', async () => {
+    const problems = (code: string) => expect.arrayContaining([expect.objectContaining({ code })])
+    control().setFaults({ serverError: { probability: 1 } })
+    expect(await cluster.run('apply', 'home', '--yes', '--json')).toMatchObject({
+      status: 1,
+      json: [{ kind: 'plan' }, { problems: problems('status.not-seen') }],
+    })
+    control().setFaults({})
+
+    await site.world.hosts.crash('w-1')
+    expect(await cluster.run('plan', '--json')).toMatchObject({
+      status: 2,
+      json: [{ clusters: [{ plan: { steps: [], unreachableHosts: [{ machine: 'w-1' }] } }] }],
+    })
+    expect(await cluster.run('status', '--json')).toMatchObject({
+      status: 1,
+      json: [{ clusters: [{ problems: problems('plan.host-unreachable') }] }],
+    })
+    // With a step to run, `apply` does not wait for the node.
+    onTestFinished(() => writeFileSync(join(cluster.folder, FILE), spec))
+    writeFileSync(join(cluster.folder, FILE), spec.replace('id: 405,', 'id: 405, tags: [spare],'))
+    const applied = await cluster.run('apply', 'home', '--yes', '--json')
+    expect([applied.status, applied.json.at(-1)]).toMatchObject([1, { outcome: 'incomplete', remaining: [] }])
+    writeFileSync(join(cluster.folder, FILE), spec)
+    expect((await cluster.run('apply', 'home', '--yes')).status).toBe(1)
+  })
+
   test("a misspelt name lists the runner's clusters", async () => {
     expect(await cluster.run('maintenance', 'start', 'hom')).toMatchObject({
       status: 1,
