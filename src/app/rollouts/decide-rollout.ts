@@ -7,15 +7,17 @@ import {
   type RolloutState,
   rolloutState,
 } from '../../core/health/rollout-record.ts'
-import { replaces } from '../../core/health/standing.ts'
+import { hasProgressed, replaces } from '../../core/health/standing.ts'
 import type { RolloutResult } from '../../core/model/rollout.ts'
 import { MAX_WATCHED_ROLLOUTS } from '../../core/protocol/rollouts.ts'
 import { after } from '../app.ts'
 import type { RolloutDocument, RolloutIndexDocument } from '../state/rollout-documents.ts'
 import { recheckTime } from '../tasks/cluster-tasks.ts'
 
-/** A rollout without a result is `unknown` after this long. */
+/** A rollout without a result is `unknown` after this long without progress. */
 const TIME_LIMIT_MS = 30 * MINUTE_MS
+/** Pods that keep losing and regaining readiness look like progress, so it counts only for this long. */
+const MAX_PROGRESS_MS = DAY_MS
 /** The same, if no runner that watches has been seen for this long. */
 export const RUNNER_LIMIT_MS = 5 * MINUTE_MS
 /** The clock stands still for at most this long. */
@@ -60,6 +62,8 @@ export function afterForcePush(rollout: RolloutDocument, now: Instant): RolloutD
 
 function withResult(rollout: RolloutDocument, result: RolloutResult, now: Instant): RolloutDocument {
   const was = rolloutState(rollout)
+  if (hasProgressed(rollout.result, result) && after(rollout.since, MAX_PROGRESS_MS) > now)
+    return { ...rollout, result, clockFrom: now }
   if (was === 'watching' && result.state === 'watching') return { ...rollout, result }
   if (was === result.state) return { ...rollout, result, unannounced: rollout.unannounced ?? 'details' }
   const { result: past, resultAt = now, earlier } = rollout

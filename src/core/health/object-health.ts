@@ -80,8 +80,20 @@ const BAD_CONDITIONS: readonly (readonly [type: string, status: string, graceMs:
   ['Programmed', 'False', NETWORK_MS],
 ]
 
+/** The usual fields of a spec that turn a resource off. It is then not ready on purpose. */
+const TURNED_OFF = {
+  suspend: true,
+  suspended: true,
+  paused: true,
+  stopped: true,
+  running: false,
+  replicas: 0,
+  runStrategy: 'Halted',
+}
+
 function conventionalHealth(live: KubeObject): Health {
-  if (valueAt(live, 'spec', 'suspend') === true) return { unproven: 'OnlyApplied' }
+  if (Object.entries(TURNED_OFF).some(([field, off]) => valueAt(live, 'spec', field) === off))
+    return { unproven: 'OnlyApplied' }
   const status = live['status']
   // A route has conditions for each gateway that it attaches to.
   const conditions = [status, ...listAt(status, 'parents'), ...listAt(status, 'ancestors')]

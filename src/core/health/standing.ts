@@ -8,11 +8,18 @@ const SAME_FAILURE_MS = HOUR_MS
 const gist = ({ state, faults, cause, by }: RolloutResult): string =>
   JSON.stringify([state, cause, by, faults.map(({ object, reason }) => [object, reason])])
 
+const readyPods = ({ workloads }: RolloutResult): number => workloads.reduce((sum, { ready }) => sum + ready, 0)
+
+/** True if a rollout without a result has more ready pods than before. */
+export function hasProgressed(from: RolloutResult | undefined, to: RolloutResult): boolean {
+  return from?.state === 'watching' && to.state === 'watching' && readyPods(to) > readyPods(from)
+}
+
 /** The changes that are not worth a report. */
 const IGNORED: readonly ((from: RolloutResult, to: RolloutResult, ageMs: number) => boolean)[] = [
   (from) => from.state === 'healthy',
   // Counts and messages change all the time.
-  (from, to) => gist(from) === gist(to),
+  (from, to) => gist(from) === gist(to) && !hasProgressed(from, to),
   (from, to) => from.cause === 'timeout' && to.state === 'watching',
   // An outage proves nothing.
   (from, to) => from.state === 'not-applied' && to.state === 'unknown' && to.cause !== 'too-large',

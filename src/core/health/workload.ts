@@ -137,7 +137,7 @@ export function workloadHealth(observed: ObservedWorkload, now: number): Workloa
 
 export const isPodReady = (pod: KubeObject): boolean => conditionOf(pod, 'Ready')?.status === 'True'
 
-const isLive = (pod: KubeObject): boolean =>
+export const isLive = (pod: KubeObject): boolean =>
   valueAt(pod, 'metadata', 'deletionTimestamp') === undefined && statusOf(pod)['phase'] !== 'Failed'
 
 /** The pods that run a workload's latest template. */

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { after } from '../../../src/app/app.ts'
-import { afterReport, stillWatched } from '../../../src/app/rollouts/decide-rollout.ts'
+import { afterReport, afterWaiting, stillWatched } from '../../../src/app/rollouts/decide-rollout.ts'
 import { fitWatchList } from '../../../src/app/runner-api/decide-watch-list.ts'
 import type { RolloutDocument } from '../../../src/app/state/rollout-documents.ts'
-import { DAY_MS, HOUR_MS } from '../../../src/core/base/duration.ts'
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../src/core/base/duration.ts'
 import type { RolloutResult } from '../../../src/core/model/rollout.ts'
 import { RolloutsResponse } from '../../../src/core/protocol/rollouts.ts'
 import { FAILED, HEALTHY, WATCHING } from './rollout-scenario.ts'
@@ -39,6 +39,22 @@ test('takes a new reason for the same failure once an hour', () => {
   const other = { ...FAILED, faults: [{ ...FAILED.faults[0]!, reason: 'Error' }] }
   expect(afterReport(failed, other, after(NOW, HOUR_MS - 1))).toBeUndefined()
   expect(afterReport(failed, other, after(NOW, HOUR_MS))).toMatchObject({ result: other, resultAt: NOW })
+})
+
+test.each([
+  [2, 20, 'watching'],
+  [1, 20, 'unknown'],
+  [0, 20, 'unknown'],
+  [2, 24 * 60, 'unknown'],
+])('with %i ready pods in place of one after %i minutes, it is %s 20 minutes later', (ready, minutes, state) => {
+  const counting = (count: number): RolloutResult => ({
+    ...WATCHING,
+    workloads: [{ object: 'DaemonSet a/b', ready: count, desired: 9 }],
+  })
+  const known = rollout(counting(1))
+  const reported = afterReport(known, counting(ready), after(NOW, minutes * MINUTE_MS)) ?? known
+  const clock = { held: false, runner: 'watching', now: after(NOW, (minutes + 20) * MINUTE_MS) } as const
+  expect((afterWaiting(reported, clock) ?? reported).result?.state).toBe(state)
 })
 
 test('the record is bounded and keeps the first block and the first failure', () => {

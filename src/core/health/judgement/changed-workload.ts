@@ -7,6 +7,8 @@ import {
   containersOf,
   desiredPods,
   heldBack,
+  isCrashLooping,
+  isLive,
   isObserved,
   isPodReady,
   newestPods,
@@ -41,8 +43,11 @@ export function changedWorkload(observed: ObservedWorkload, isOfUnit: boolean, n
   const unready = pods.flatMap((pod) =>
     isPodReady(pod) ? [] : (timeAt(readiness(pod), 'lastTransitionTime') ?? createdAt(pod)),
   )
-  const crashes = pods.flatMap((pod) =>
-    containersOf(pod).flatMap((one) => (hasCrashedLately(one, now) ? Math.max(firstCrash(one), createdAt(pod)) : [])),
+  // A crash loop in the pods of an earlier template began before the commit that replaces them.
+  const crashes = observed.pods.filter(isLive).flatMap((pod) =>
+    containersOf(pod)
+      .filter((one) => (pods.includes(pod) ? hasCrashedLately(one, now) : isCrashLooping(one, now, SETTLING_MS)))
+      .map((one) => Math.max(firstCrash(one), createdAt(pod))),
   )
   return {
     ...workloadHealth(observed, now),

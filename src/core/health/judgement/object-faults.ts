@@ -33,16 +33,26 @@ export function objectFaults(
 ): readonly ObjectFault[] {
   const { unit, status, workloads, others, unhealthy } = observed
   const { all, memoryOf, now } = context
+  // For a fault without a timestamp, such as a missing address. The oldest rollout has watched it for longest.
+  const firstSeen = (symptom: Symptom): number =>
+    all.map((one) => memoryOf(one.rollout).began?.get(faultKey(symptom))).find((at) => at !== undefined) ?? now
+  const later = all.slice(all.findIndex((one) => one.rollout.commit === rollout.commit) + 1)
+  const isReplaced = (object: string): boolean =>
+    later.some(
+      ({ rollout: { result, scope } }) =>
+        result?.state === 'healthy' && scope.objects.some((one) => objectKey(one) === object),
+    )
   // An engine's timeout ignores progress, and its verdict outlasts a recovery, so the pods alone judge a workload.
   const ofWorkloads = workloads.flatMap((workload) => {
     const { object, symptom, held, isOfUnit, unreadySince } = workload
     if (symptom === undefined || (held !== undefined && symptom.reason === 'NotReady')) return []
     // The oldest rollout has watched a crash loop for longest.
     const crash = all.map((one) => memoryOf(one.rollout).crashes?.get(object)).find((one) => one?.isCrashing)
-    const since = (symptom.reason === 'CrashLoopBackOff' ? crash?.at : unreadySince) ?? now
+    const since = (symptom.reason === 'CrashLoopBackOff' ? crash?.at : unreadySince) ?? firstSeen(symptom)
     return { symptom, since, workload, ofUnit: isOfUnit ? unitKey(unit) : undefined }
   })
-  const ofOthers = others.flatMap(({ object, symptom, since = now, unproven }) => {
+  const ofOthers = others.flatMap(({ object, symptom, since: recorded, unproven }) => {
+    const since = recorded ?? (symptom === undefined ? now : firstSeen(symptom))
     const named = unhealthy.find((one) => one.object === object && !one.isHook)
     // A timeout of the engine shortens a deadline, but sets none for a Job that still runs.
     if (named && (named.verdict === 'failed' || unproven || (symptom && symptom.graceMs < Infinity)))
@@ -54,8 +64,8 @@ export function objectFaults(
     const isHidden = unproven === 'NotFound' || (unproven !== undefined && status?.waiting !== undefined)
     const last =
       rollout.result?.state === 'failed' && rollout.result.faults.find((one) => one.object === object && !one.unit)
-    if (symptom === undefined) return isHidden && last ? { symptom: { ...last, graceMs: Infinity }, since } : []
-    return { symptom, since }
+    if (symptom !== undefined) return { symptom, since }
+    return isHidden && last && !isReplaced(object) ? { symptom: { ...last, graceMs: Infinity }, since } : []
   })
   const unlisted = unhealthy
     .filter((one) => concerns(one, observed, rollout, context))

@@ -17,6 +17,8 @@ export interface WatchMemory {
   readonly excuses?: ReadonlyMap<string, { readonly at: number; readonly restarts: string }>
   /** By {@link faultKey}: when the grace period of each symptom began, and when it was last seen. */
   readonly symptoms?: ReadonlyMap<string, { readonly first: number; readonly last: number; readonly progress: number }>
+  /** By {@link faultKey}: when each symptom of the last round began, in epoch milliseconds. */
+  readonly began?: ReadonlyMap<string, number | undefined>
   /** Since when everything has been ready with these restart counts. */
   readonly ready?: { readonly since: number; readonly restarts: string } | undefined
 }
@@ -72,7 +74,8 @@ export function withSymptoms(
   const restarts = units.flatMap(({ workloads }) => workloads.map((one) => one.restarts)).join()
   const ready = before.ready?.restarts === restarts ? before.ready : { since: now, restarts }
   const isReady = found.length === 0 && units.every(({ phase }) => phase !== 'queued')
-  return { ...before, symptoms, ready: isReady ? ready : undefined }
+  const began = new Map(found.map(({ symptom, since }) => [faultKey(symptom), since]))
+  return { ...before, symptoms, began, ready: isReady ? ready : undefined }
 }
 
 /** How long a symptom has lasted without progress. */

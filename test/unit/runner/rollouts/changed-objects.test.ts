@@ -32,6 +32,7 @@ const healthCheck = (site: Site, object: string, status: string): void =>
 describe('objects other than workloads', () => {
   const route = ['gateway.networking.k8s.io/v1', 'HTTPRoute'] as const
   const [claim, service] = [['v1', 'PersistentVolumeClaim'] as const, ['v1', 'Service'] as const]
+  const machine = ['kubevirt.io/v1', 'VirtualMachine'] as const
   const balancer = { type: 'LoadBalancer' }
 
   test.each([
@@ -66,6 +67,8 @@ describe('objects other than workloads', () => {
     [service, { spec: balancer, status: { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } } }, undefined],
     [service, {}, 'OnlyApplied'],
     [CERTIFICATE, {}, 'OnlyApplied'],
+    [machine, { spec: { runStrategy: 'Halted' }, status: condition('Ready', 'False') }, 'OnlyApplied'],
+    [machine, { spec: { running: false }, status: condition('Ready', 'False') }, 'OnlyApplied'],
     [claim, { spec: { storageClassName: 'local' }, status: { phase: 'Pending' } }, 'OnlyApplied'],
     [JOB, undefined, 'NotFound'],
   ])('%j with %j is healthy, and unproven: %s', async (kind, fields, reason) => {
@@ -109,6 +112,18 @@ describe('objects other than workloads', () => {
     await site.watch(0)
     site.remove('Job default/one')
     expect(await site.states(300)).toEqual(['failed'])
+    site.merge(mergedAt(300, rollout(2, ['Job one'])))
+    expect(await site.states(30)).toEqual(['failed', 'watching'])
+    site.applied(2)
+    expect(await site.states(130)).toEqual(['healthy', 'healthy'])
+  })
+
+  test('a fault without a timestamp is not due to a commit that was merged after it was seen', async () => {
+    const site = changing(service, { spec: balancer })
+    await site.watch(200)
+    site.merge(mergedAt(200, rollout(2, ['Service one'])))
+    site.applied(2)
+    expect(await site.states(600)).toMatchObject({ 0: 'failed' })
   })
 })
 
@@ -260,6 +275,20 @@ describe('a changed ConfigMap', () => {
     expect(await site.states(280)).toEqual(['watching'])
     site.deployment('web', OLD_POD)
     expect(await site.states(120)).toEqual(['healthy'])
+  })
+
+  test.each([
+    [30, 'blocked'],
+    [0, 'failed'],
+  ])('a crashing new pod beside an old one with %i restarts is %s', async (restarts, state) => {
+    const site = story(rollout(1, ['Deployment web']))
+    site.applied(1)
+    site.deployment('web', { container: crashed(site, 3) })
+    site.put('v1', 'Pod', 'default/web-1-x', {
+      metadata: { labels: { app: 'web' }, creationTimestamp: new Date(DAY_AGO).toISOString() },
+      status: { containerStatuses: [crashed(site, restarts, '5m0s')] },
+    })
+    expect(await site.states(120)).toEqual([state])
   })
 
   test('a commit that leaves the pods alone is not the cause of their crash', async () => {
