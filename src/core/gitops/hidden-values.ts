@@ -49,7 +49,7 @@ export function valuesAt(sides: readonly unknown[], places: readonly string[]): 
 }
 
 /** Masks values wherever the review shows them, such as in a release and in the ConfigMap that it gets them from. */
-export function hideValues(review: ManifestReview, values: readonly string[]): ManifestReview {
+export function hideValues<T extends Pick<ManifestReview, 'objects'>>(review: T, values: readonly string[]): T {
   if (values.length === 0) return review
   // The review has already masked parts of some lines, and cut long ones.
   const secrets = [...new Set(values.flatMap(linesOf).flatMap((line) => [line, maskLine(line)].map(startOf)))]

@@ -8,7 +8,7 @@ import {
   type PreviewResult,
 } from '../model/previews/preview.ts'
 import { isSameJson } from './documents.ts'
-import { hideValues, valuesAt } from './hidden-values.ts'
+import { ALL_VALUES, hideValues, valuesAt } from './hidden-values.ts'
 import type { DataLoss, ManifestReview } from './manifest-review.ts'
 
 /** A release that a change adds or alters, and what the review says of it without rendering it. */
@@ -35,6 +35,15 @@ export interface RenderedReview {
   /** The guesses that rendering has replaced. */
   readonly superseded: readonly DataLoss[]
 }
+
+/** Such a release is shown as it is without a runner. After any other failure, a later render may find its values in a Secret. */
+const NEVER_RENDERED: ReadonlySet<NonNullable<PreviewedRelease['problem']>['reason']> = new Set([
+  'helm-missing',
+  'prlimit-missing',
+  'source-unknown',
+  'host-denied',
+  'unauthorized',
+])
 
 /**
  * Adds the losses that rendering found, and hides the values that it found in Secrets. A guess stands unless the render was exact.
@@ -77,9 +86,10 @@ export function withRendered(
     return problem?.isCertain === true ? unrenderable(guess, problem) : []
   })
   const problems = [...(review.problems ?? []), ...broken]
-  const secrets = guesses.flatMap(({ id, values }) =>
-    valuesAt(values, releases.find((release) => release.id === id)?.secretValues ?? []),
-  )
+  const secrets = guesses.flatMap(({ id, values }) => {
+    const { problem, secretValues = [] } = releases.find((release) => release.id === id) ?? {}
+    return valuesAt(values, problem === undefined || NEVER_RENDERED.has(problem.reason) ? secretValues : [ALL_VALUES])
+  })
   const joined = { ...review, losses, notes, ...(problems.length > 0 && { problems }) }
   return { review: hideValues(joined, secrets), superseded }
 }

@@ -5,6 +5,7 @@ import type { BuildError, Doubt, ResolvedManifests } from '../resolver/model.ts'
 const REMEDIES: Readonly<Record<BuildError['reason'], string>> = {
   syntax: 'Correct the YAML. An alias needs its anchor earlier in the same document.',
   missing: 'Correct the path, commit the file, or remove the entry. A directory needs a kustomization.',
+  path: 'Correct the path, commit the directory, or remove the object that names it.',
   'unknown-field': 'Correct the name of the field, or remove it.',
   'duplicate-object': 'Remove one of the two, or give it another name or namespace.',
   'duplicate-key': 'Remove one of the two keys.',

@@ -4,10 +4,12 @@ import { digest } from '../../core/base/canonical.ts'
 import { baseName, childPath, joinPath } from '../../core/base/paths.ts'
 import { type Fields, isRecord, textAt, valueAt } from '../../core/base/records.ts'
 import { isSameJson, mergePatch } from '../../core/gitops/documents.ts'
+import { ALL_VALUES, hideValues, valuesAt } from '../../core/gitops/hidden-values.ts'
 import type { ManifestChange, ManifestChanges } from '../../core/gitops/manifest-review.ts'
 import type { ChartLocation } from '../../core/model/previews/chart-release.ts'
 import type { ReviewParser } from '../resolver/cache.ts'
 import { valuesForHelm } from '../resolver/charts/set-values.ts'
+import { releaseKey } from '../resolver/charts/values-errors.ts'
 import { generatedEntries, generatorFiles } from '../resolver/config-data.ts'
 import type {
   ChartUse,
@@ -16,6 +18,7 @@ import type {
   ResolvedManifests,
   UnresolvedInput,
 } from '../resolver/model.ts'
+import { refusedReleases } from './build-failures.ts'
 import type { BundleChange } from './bundle.ts'
 import { compareManifests, displayName } from './changes.ts'
 import { compareObject, RELEASE_KIND } from './fields.ts'
@@ -68,7 +71,22 @@ export async function compareInDetail(
     .filter(({ kind, change, fields }) => kind !== RELEASE_KIND || change !== 'changed' || fields?.length !== 0)
   const left = candidates.length - described.size
   const notes = left === 0 ? [] : [`This change is too large to compare the fields of ${left} of its objects`]
-  return { ...changes, objects, notes: [...changes.notes, ...notes] }
+  return hideValues({ ...changes, objects, notes: [...changes.notes, ...notes] }, refusedValues(previous, next))
+}
+
+/** A release whose values a change breaks is not rendered, so nothing tells which of its values are secret. */
+function refusedValues(previous: ResolvedManifests, next: ResolvedManifests): readonly string[] {
+  const refused = refusedReleases(previous, next)
+  if (refused.size === 0) return []
+  const uses = [previous, next].flatMap(({ objects, unresolved }) => [
+    ...objects.flatMap(({ charts = [] }) => charts),
+    ...unresolved.flatMap(({ chart, installs }) => chart ?? installs?.use ?? []),
+  ])
+  const broken = uses.filter(({ releaseName, namespace }) => refused.has(releaseKey(releaseName, namespace)))
+  return valuesAt(
+    broken.map(({ values }) => values),
+    [ALL_VALUES],
+  )
 }
 
 async function readSome(repository: RepositoryFiles, paths: readonly string[]): Promise<Texts> {

@@ -19,6 +19,12 @@ const GENERATOR = {
   ...all(STRINGS, 'literals files envs'),
   options: OPTIONS,
 }
+const HELM_CHART = {
+  ...all('string', 'name version repo releaseName namespace valuesFile valuesMerge kubeVersion nameTemplate'),
+  ...all(STRINGS, 'additionalValuesFiles apiVersions'),
+  ...all('boolean', 'includeCRDs skipHooks skipTests debug devel'),
+  valuesInline: { '*': 'anything' },
+} as const
 const FIELD_OPTIONS = { delimiter: 'string', index: 'number', encoding: 'string', create: 'boolean' } as const
 
 const KUSTOMIZATION: Readonly<Record<string, Shape>> = {
@@ -28,7 +34,8 @@ const KUSTOMIZATION: Readonly<Record<string, Shape>> = {
   ...all(PAIRS, 'openapi commonLabels commonAnnotations'),
   ...all([PATCH], 'patches patchesJson6902'),
   ...all([IMAGE], 'images imageTags'),
-  ...all([{ '*': 'anything' }], 'helmCharts helmChartInflationGenerator vars'),
+  ...all([{ '*': 'anything' }], 'helmChartInflationGenerator vars'),
+  helmCharts: [HELM_CHART],
   ...all({ '*': 'anything' }, 'helmGlobals sortOptions'),
   metadata: { ...all('string', 'name namespace'), ...all(PAIRS, 'labels annotations') },
   labels: [{ pairs: PAIRS, ...all('boolean', 'includeSelectors includeTemplates'), fields: ['anything'] }],

@@ -163,7 +163,15 @@ export interface UnresolvedInput {
 
 /** Something for which the engine is certain to refuse a whole directory. */
 export interface BuildError {
-  readonly reason: 'syntax' | 'missing' | 'unknown-field' | 'duplicate-object' | 'duplicate-key' | 'patch' | 'values'
+  readonly reason:
+    | 'syntax'
+    | 'missing'
+    | 'path'
+    | 'unknown-field'
+    | 'duplicate-object'
+    | 'duplicate-key'
+    | 'patch'
+    | 'values'
   /** A clause that quotes names and paths, never values. */
   readonly what: string
   readonly file: string

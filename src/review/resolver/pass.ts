@@ -22,6 +22,7 @@ import {
   unresolvedBuild,
   type UnresolvedInput,
 } from './model.ts'
+import { missingPaths } from './missing-paths.ts'
 import { gitSourceOf, type NestedSync, nestedSyncs, type SyncContext } from './nested-syncs.ts'
 import { ancestors, isSameRepository } from '../../core/base/paths.ts'
 import type { ManifestReader } from './reader.ts'
@@ -157,7 +158,11 @@ function finish(pass: Pass, { directories, outside }: Run, links: Links): Resolv
   addCharts(pass)
   const missing = pass.unresolved.filter(({ reason }) => reason === 'missing').map(({ name }) => name)
   const unresolved = [...pass.unresolved, ...reachedLinks(pass.reader, links, [...directories, ...missing])]
-  const errors = [...pass.errors, ...valuesErrors(pass.reader, pass.objects, pass.unresolved)]
+  const errors = [
+    ...pass.errors,
+    ...valuesErrors(pass.reader, pass.objects, pass.unresolved),
+    ...missingPaths(pass.reader, pass.objects, pass.unresolved),
+  ]
   const { used, manifests } = pass.reader
   return {
     files: [...used].sort(),

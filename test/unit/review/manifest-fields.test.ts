@@ -257,3 +257,25 @@ describe('labels for all objects', () => {
     expect(fields.toSorted()).toEqual(expected)
   })
 })
+
+it.each<[string, Files]>([
+  [
+    'helmCharts',
+    { 'apps/kustomization.yaml': 'helmCharts: [{ name: web, repo: https://charts.test, valuesFile: v.yaml }]' },
+  ],
+  [
+    'a ConfigMap',
+    {
+      'apps/kustomization.yaml': kustomization(
+        ['a.yaml'],
+        'configMapGenerator: [{ name: v, files: [values.yaml=v.yaml] }]',
+      ),
+      'apps/a.yaml': release('valuesFrom: [{ kind: ConfigMap, name: v }]'),
+    },
+  ],
+])('hides the values in %s that a change breaks, since no render will tell which are secret', async (_, files) => {
+  const values = { 'apps/v.yaml': 'a: b\nhook: hunter22\n' }
+  const fields = fieldsOf(await bump({ ...files, ...values }, 'argocd', { 'apps/v.yaml': 'a: b\nhook: hunter22: c\n' }))
+  expect(fields.join()).toContain('values.hook')
+  expect(fields.join()).not.toContain('hunter')
+})

@@ -265,3 +265,15 @@ test('a volume with the reclaim policy Retain needs approval, and is not said to
   expect(await certainty([volume('Delete'), bound], [volume('Retain')])).toEqual([true])
   expect(await certainty([volume('Retain'), claim()], [volume('Retain')])).toEqual([true])
 })
+
+test.each([
+  ['template', '(hidden)'],
+  ['unreachable', '(hidden)'],
+  ['unauthorized', 'hunter22'],
+] as const)('after a render that fails with %s, a value reads %s', (reason, after) => {
+  const fields = [{ path: 'values.hook', label: 'hook', after: 'hunter22' }]
+  const objects = [{ change: 'changed', kind: 'HelmRelease', name: 'photos', file: 'a.yaml', fields }] as const
+  const guess = { ...releases[0]!, values: [{ hook: 'hunter22' }] }
+  const { review } = withRendered({ ...NO_REVIEW, objects }, [guess], [notRendered(guess, { reason }).release])
+  expect(review.objects).toMatchObject([{ fields: [{ after }] }])
+})

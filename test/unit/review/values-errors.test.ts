@@ -72,3 +72,45 @@ test.each<[string, Files, readonly string[]]>([
 ])('a missing file of values fails the check only if that is certain: %s', async (_title, files, places) => {
   expect((await review({ [V]: GOOD }, { [V]: GOOD, ...files })).places).toEqual(places)
 })
+
+const SOURCE = 'sourceRef: { kind: GitRepository, name: own }'
+const flux = (kind: string, spec: string, source = ''): Files => ({
+  [A]: object(kind, 'web', `{ ${spec} }`),
+  'apps/source.yaml': object(
+    'source.toolkit.fluxcd.io/v1 GitRepository',
+    'own',
+    `{ url: '${REPOSITORY_URL}', ${source} }`,
+  ),
+})
+const sync = (more = '', source = ''): Files =>
+  flux('kustomize.toolkit.fluxcd.io/v1 Kustomization', `path: ./web, ${SOURCE}, ${more}`, source)
+const argo = (more = ''): Files => ({
+  [A]: object(
+    'argoproj.io/v1alpha1 Application',
+    'web',
+    `{ source: { repoURL: '${REPOSITORY_URL}', path: web, ${more} } }`,
+  ),
+})
+
+test.each<[string, Files, number]>([
+  ['a Kustomization', sync('', 'ref: { branch: main }'), 1],
+  ['a HelmRelease', flux('helm.toolkit.fluxcd.io/v2 HelmRelease', `chart: { spec: { chart: ./web, ${SOURCE} } }`), 1],
+  ['an Application', argo(), 1],
+  ['a suspended Kustomization', sync('suspend: true'), 0],
+  ['a tag', sync('', 'ref: { tag: v1 }'), 0],
+  ['an included repository', sync('', 'include: [{ repository: { name: web } }]'), 0],
+  ['another branch', argo('targetRevision: next'), 0],
+])('a renamed directory fails the check only if that is certain: %s', async (_title, files, count) => {
+  const chart = 'name: web'
+  const { places } = await review({ ...files, 'web/Chart.yaml': chart }, { ...files, 'site/Chart.yaml': chart })
+  expect(places.map((place) => place.split(':')[0])).toEqual(Array.from({ length: count }, () => A))
+})
+
+test('a misspelt field of helmCharts gets a note', async () => {
+  const [before, after] = ['valuesFile', 'valueFile'].map((key) => ({
+    [V]: GOOD,
+    [K]: `helmCharts: [{ name: web, ${key}: ../${V} }]`,
+  }))
+  const { notes } = compareManifests(await resolve(before!), await resolve(after!))
+  expect(notes).toContainEqual(expect.stringContaining('has no field `valueFile`'))
+})

@@ -46,7 +46,7 @@ export function valuesErrors(
 }
 
 /** The first line with a text, at or after one of some places. */
-function placeOf(reader: ManifestReader, text: string, places: readonly Place[]): Place {
+export function placeOf(reader: ManifestReader, text: string, places: readonly Place[]): Place {
   const found = places.flatMap(({ file, line }) => {
     const lines = (reader.text(file) ?? '').split('\n').slice(line - 1)
     reader.spend(lines.length / 10)
@@ -57,7 +57,7 @@ function placeOf(reader: ManifestReader, text: string, places: readonly Place[])
   return { file, line }
 }
 
-const DEFAULT_REVISIONS = ['', 'HEAD', 'main', 'master']
+export const DEFAULT_REVISIONS = ['', 'HEAD', 'main', 'master']
 
 /** True if the engine may read another file, or can do without it. */
 function isExcused({ reason, place }: ValuesFault, owner: ManifestObject, objects: Objects): boolean {
