@@ -217,6 +217,8 @@ function guessOf(
   const alone = (side: ResolvedManifests, release: ChartRelease | undefined): ResolvedManifests => ({
     ...side,
     objects: [],
+    // A render replaces these notes, and helm disproves no doubt about a kustomization.
+    doubts: [],
     unresolved: release === undefined ? [] : side.unresolved.filter((input) => isInputOf(release, input)),
   })
   const { losses, notes } = compareManifests(alone(old, before), alone(now, after))

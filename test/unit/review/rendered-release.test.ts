@@ -277,3 +277,12 @@ test.each([
   const { review } = withRendered({ ...NO_REVIEW, objects }, [guess], [notRendered(guess, { reason }).release])
   expect(review.objects).toMatchObject([{ fields: [{ after }] }])
 })
+
+test('a render does not replace the notes on what kustomize may refuse', async () => {
+  const files = (more: string): Files => ({
+    [`${APPS}/kustomization.yaml`]: `helmCharts: [{ name: web, repo: https://charts.test, ${more} }]`,
+  })
+  const scope = await scopeOf(files('version: 1.0.0'), files('version: 2.0.0, valueFile: v.yaml'))
+  expect(scope.releases).toHaveLength(1)
+  expect(scope.releases[0]?.notes.join()).not.toContain('valueFile')
+})
