@@ -121,7 +121,7 @@ test('what a run left out is planned when the node returns', async () => {
 const withoutProxmox = (facts: Facts): Facts => ({
   ...facts,
   providerErrors: { lab: 'no response' },
-  machines: Object.fromEntries(Object.entries(facts.machines).map(([name, { vm: _, ...rest }]) => [name, rest])),
+  machines: Object.fromEntries(Object.entries(facts.machines).map(([name, { host }]) => [name, { host: host! }])),
 })
 
 test('a resize that was merged while Proxmox is unreachable waits for it, and then for approval', async () => {

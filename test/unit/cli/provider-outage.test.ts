@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { providerOutageProblem } from '../../../src/cli/workspace/provider-outage.ts'
+import { providerOutageProblem } from '../../../src/core/providers/provider-outage.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import { vm } from '../core/plan-spec.ts'
 
