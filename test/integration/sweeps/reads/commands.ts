@@ -32,6 +32,7 @@ export interface Command {
 /** The problems that mean "this could not be read". Any other counts only if it quotes the failure. */
 const UNKNOWN_CODES: ReadonlySet<string> = new Set([
   'etcd.silent',
+  'host.look',
   'maintenance.may-restart',
   'maintenance.placement-unknown',
   'plan.api-unreachable',

@@ -58,7 +58,10 @@ function brokenRule(clean: Result, failed: Result, { lasts }: Fault): string | u
   if (lasts === 'once') return 'a failure in passing changes the result'
   if (failed.unknowns.every((one) => clean.unknowns.includes(one))) return 'it does not name what is unknown'
   if (failed.exit === 0 && clean.exit !== 0) return 'knowing less makes it exit 0'
-  if (failed.changes.some((one) => !clean.changes.includes(one))) return 'knowing less makes it change more'
+  // A run that gives up takes back its own cordon.
+  const isUndo = (one: string): boolean => one.startsWith('uncordon ') && failed.changes.includes(one.slice(2))
+  if (failed.changes.some((one) => !clean.changes.includes(one) && !isUndo(one)))
+    return 'knowing less makes it change more'
   return undefined
 }
 
