@@ -145,8 +145,8 @@ test('what helm accepts is never refused, and what it refuses is refused or note
     .map((mutations) => mutations.reduce((text, mutate) => mutate(text), VALUES))
   const property = fc.asyncProperty(mutated, async (values) => {
     const { places, isNoted } = await judge(values)
-    if (isAccepted(values)) expect(places).toEqual([])
-    else expect(places.length > 0 || isNoted).toBe(true)
+    const verdict = places.length > 0 ? 'refused' : isNoted ? 'noted' : 'passed'
+    expect(verdict).not.toBe(isAccepted(values) ? 'refused' : 'passed')
   })
   await fc.assert(property, { seed: 1, numRuns: ALL ? 600 : 10 })
 })
