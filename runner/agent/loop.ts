@@ -175,7 +175,7 @@ async function backUp<Lan>(
 
 /** Plans do not need the health, so a failure to read it, such as a missing permission, must not hold back the facts. */
 async function gatherWithHealth<Lan>(agent: Agent<Lan>, spec: ClusterSpec, lan: Lan): Promise<Facts> {
-  const facts = await agent.lan.gather(spec, lan)
+  const facts = await agent.lan.gather(spec, lan, 'record')
   if (facts.kubernetes === undefined) return facts
   const health = await agent.lan.health?.(lan).catch(() => undefined)
   return health === undefined ? facts : { ...facts, health }

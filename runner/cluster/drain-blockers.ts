@@ -113,7 +113,7 @@ export async function drainProblem(kube: KubeApi, node: string, blockers: readon
     code: 'kube.drain-blocked',
     what: `${node} could not be drained: ${describe(named, limit)}`,
     where: node,
-    remedy: `${remedies.join(' ')} The node stays cordoned until the run continues.`,
+    remedy: `${remedies.join(' ')} A run leaves the node cordoned until it continues.`,
     next: 'apply',
     retry: 'later',
   })

@@ -5,6 +5,7 @@ import { runningVersions } from '../../src/core/derived/running-versions.ts'
 import type { ClusterSpec, Machine } from '../../src/core/spec/cluster-spec.ts'
 import { redactStart } from '../../src/secrets/redact.ts'
 import { type ClusterLan, hasMachines, type Lan } from '../lan/lan.ts'
+import type { OnRefusal } from '../lan/provider.ts'
 import { withEarlierDumps } from './dump-facts.ts'
 import { fetchCredentials } from './fetch-credentials.ts'
 import { formerHosts, withFormerHosts } from './former-hosts.ts'
@@ -29,7 +30,12 @@ const MAX_ERROR_CHARACTERS = 300
  * @param before - The previous facts.
  * @throws Problem for a permanent failure, such as a connection that is missing from `runner.yaml`.
  */
-export async function gatherFacts(spec: ClusterSpec, lan: ClusterLan, before?: Facts): Promise<Facts> {
+export async function gatherFacts(
+  spec: ClusterSpec,
+  lan: ClusterLan,
+  before?: Facts,
+  onRefusal: OnRefusal = 'throw',
+): Promise<Facts> {
   const takenAt = new Date(lan.clock.now()).toISOString()
   const { detached, runner = hostname() } = lan
   if (detached !== undefined) return { ...noFacts(spec.name), takenAt, runner, detached, ...lastVersions(before) }
@@ -46,7 +52,7 @@ export async function gatherFacts(spec: ClusterSpec, lan: ClusterLan, before?: F
     return withEarlierDumps(imported, before)
   }
   await lan.distribution.facts.refreshCredentials(lan)
-  const pendingInventories = readInventories(spec, lan, before)
+  const pendingInventories = readInventories(spec, lan, before, onRefusal)
   const pendingHosts = allHosts([...spec.machines, ...formerHosts(spec, before)], async (machine) => {
     const host = await hostFacts(spec, machine, lan)
     if (host !== undefined || lan.keys.kubeconfig() !== undefined) return host

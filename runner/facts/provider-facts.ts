@@ -1,16 +1,21 @@
 import type { Facts, HostFacts, MachineFacts } from '../../src/core/model/facts.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import type { Lan } from '../lan/lan.ts'
-import type { Inventory, ProviderFacts } from '../lan/provider.ts'
+import type { Inventory, OnRefusal, ProviderFacts } from '../lan/provider.ts'
 
 /** By kind of machine. */
 type Inventories = ReadonlyMap<string, Inventory>
 
-export async function readInventories(spec: ClusterSpec, lan: Lan, before: Facts | undefined): Promise<Inventories> {
+export async function readInventories(
+  spec: ClusterSpec,
+  lan: Lan,
+  before: Facts | undefined,
+  onRefusal: OnRefusal,
+): Promise<Inventories> {
   return new Map(
     await Promise.all(
       Object.entries(lan.providers).map(
-        async ([kind, provider]) => [kind, await provider.inventory(spec, lan, before)] as const,
+        async ([kind, provider]) => [kind, await provider.inventory(spec, lan, before, onRefusal)] as const,
       ),
     ),
   )

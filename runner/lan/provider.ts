@@ -12,7 +12,7 @@ export interface Provider<Lan> {
   /** Actions for the step kinds that only this provider plans. */
   readonly actions: Partial<Actions<Lan>>
   /** Reads the current state of the provider's part of a cluster. `before` are the previous facts. */
-  inventory(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Inventory>
+  inventory(spec: ClusterSpec, lan: Lan, before?: Facts, onRefusal?: OnRefusal): Promise<Inventory>
   /** True if nothing of the cluster remains on a machine. `facts` is `undefined` if its state is unknown. */
   isDestroyed(machine: Machine, facts: MachineFacts | undefined): boolean
   /** Checks connectivity and permissions. Empty if the spec does not use the provider. */
@@ -91,3 +91,9 @@ export interface OwnerMarkers {
   /** Replaces all markers with this one. */
   replace(marker: string, signal: AbortSignal): Promise<void>
 }
+
+/**
+ * What a permanent failure of a provider does, such as an expired token. Facts for the app record it, because the app would
+ * otherwise go on planning from older facts.
+ */
+export type OnRefusal = 'throw' | 'record'

@@ -17,6 +17,7 @@ import { fileJournal, type Journal } from '../executor/journal.ts'
 import type { Gate } from '../executor/gate.ts'
 import { type GateOptions, workloadGate } from '../cluster/workload-gate.ts'
 import { gatherFacts } from '../facts/gather.ts'
+import type { OnRefusal } from '../lan/provider.ts'
 import { type HostProbe, probeHost } from '../host/probe-host.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import type { Keystore } from '../state/keystore.ts'
@@ -33,7 +34,7 @@ export interface LanAccess<Lan> {
     readonly registerDeployKey: (title: string, publicKey: string) => Promise<DeployKeyOutcome>
     readonly removeDeployKey?: (fingerprint: string) => Promise<DeployKeyOutcome>
   }): Promise<Lan & AsyncDisposable>
-  gather(spec: ClusterSpec, lan: Lan): Promise<Facts>
+  gather(spec: ClusterSpec, lan: Lan, onRefusal?: OnRefusal): Promise<Facts>
   /** Reads usage and the state of workloads for the dashboard. */
   health?(lan: Lan): Promise<ClusterHealth>
   /** Guards the workloads during one run. */
@@ -55,7 +56,7 @@ export function lanAccess(config: RunnerConfig, keys: Keystore): LanAccess<Clust
   const archive = factsArchive(keys)
   return {
     open: (input) => openLan(config, keys, input),
-    gather: (spec, lan) => gatherFacts(spec, lan, archive.last(lan.repository, spec.name)),
+    gather: (spec, lan, onRefusal) => gatherFacts(spec, lan, archive.last(lan.repository, spec.name), onRefusal),
     health: readHealth,
     gate: workloadGate,
     probe: async (machine, lan) => probeHost(machine, requireMachines(lan)),

@@ -16,7 +16,7 @@ import { bootDisk, coresOf, memoryMiB, ownedDisks } from '../disk.ts'
 import { isCreatingVm } from '../running-tasks.ts'
 import { isBeingCreated } from '../owned-vm.ts'
 import type { Lan } from '../../../lan/lan.ts'
-import type { Inventory } from '../../../lan/provider.ts'
+import type { Inventory, OnRefusal } from '../../../lan/provider.ts'
 import type { ProxmoxApi, ProxmoxVm } from '../api.ts'
 import { templateFacts } from './template-facts.ts'
 import { readCapacity } from './capacity.ts'
@@ -38,9 +38,14 @@ const MAX_ERROR_CHARACTERS = 500
 
 /**
  * Reads the VMs, stray VMs and images of every connection in the spec. A temporary failure is recorded in
- * `providerErrors`; a permanent one (wrong token, untrusted certificate) is thrown.
+ * `providerErrors`; a permanent one (wrong token, untrusted certificate) is thrown, unless `onRefusal` says otherwise.
  */
-export async function proxmoxInventory(spec: ClusterSpec, lan: Lan, before?: Facts): Promise<Inventory> {
+export async function proxmoxInventory(
+  spec: ClusterSpec,
+  lan: Lan,
+  before?: Facts,
+  onRefusal: OnRefusal = 'throw',
+): Promise<Inventory> {
   const machines = spec.machines.filter((machine) => machine.kind === 'vm')
   /** By machine. A value of `undefined` means that Proxmox was reached and has no such VM. */
   const vms = new Map<string, VmFacts | undefined>()
@@ -59,7 +64,7 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan, before?: Fac
   for (const connection of connections) {
     const here = machines.filter(({ provider }) => spec.providers[provider]?.connection === connection)
     let listing: Unread | undefined
-    const error = await temporaryFailure(async () => {
+    const error = await recordedFailure(onRefusal, async () => {
       const api = proxmoxApi(lan, connection)
       const nodes = await readNodes(api)
       const { read: present, unread } = await api.vms(offlineNodes(nodes))
@@ -133,12 +138,12 @@ export async function proxmoxInventory(spec: ClusterSpec, lan: Lan, before?: Fac
   }
 }
 
-async function temporaryFailure(read: () => Promise<void>): Promise<Problem | undefined> {
+async function recordedFailure(onRefusal: OnRefusal, read: () => Promise<void>): Promise<Problem | undefined> {
   try {
     await read()
     return undefined
   } catch (error) {
-    if (!(error instanceof Problem) || error.retry === 'never') throw error
+    if (!(error instanceof Problem) || (error.retry === 'never' && onRefusal === 'throw')) throw error
     return error
   }
 }

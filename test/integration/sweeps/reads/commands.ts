@@ -1,7 +1,7 @@
 // The commands of the read sweep, and the structured parts of their results.
-import { inspectCluster } from '../../../../runner/workflows/lan-session.ts'
+import { withLan } from '../../../../runner/workflows/lan-session.ts'
 import { planWithFacts } from '../../../../src/blueprint/versions.ts'
-import { Problem, type ProblemFields } from '../../../../src/core/base/problem.ts'
+import type { ProblemFields } from '../../../../src/core/base/problem.ts'
 import type { Finding } from '../../../../src/core/health/finding.ts'
 import type { Facts } from '../../../../src/core/model/facts.ts'
 import type { AppList } from '../../../../src/core/model/health.ts'
@@ -125,23 +125,22 @@ const pullRequests: Command = {
   async run(cluster) {
     const each = (outcome: (text: string) => Outcome) =>
       Object.fromEntries(Object.entries(PULL_REQUESTS).map(([title, edit]) => [title, outcome(edit(cluster.text()))]))
-    try {
-      const uploaded = JSON.stringify(await inspectCluster(cluster.config, cluster.parse(cluster.text())))
-      const key = `${cluster.text()}${uploaded}`
-      const outcomes =
-        plannedPullRequests.get(key) ??
-        each((text) => {
-          const facts = FactsJson.parse(JSON.parse(uploaded)) as Facts
-          const planned = planWithFacts(cluster.parse(text), facts)
-          return planOutcome(planned.plan === undefined ? 1 : 2, planned, facts)
-        })
-      plannedPullRequests.set(key, outcomes)
-      return outcomes
-    } catch (error) {
-      // The runner uploads no facts then.
-      if (error instanceof Problem) return each(() => planOutcome(1, { problems: [error] }))
-      throw error
-    }
+    const spec = cluster.parse(cluster.text())
+    // If this threw, the runner would upload nothing, and the app would plan from older facts.
+    const gathered = await withLan(cluster.config, spec, { fence: 0 }, (lan, access) =>
+      access.gather(spec, lan, 'record'),
+    )
+    const uploaded = JSON.stringify(gathered)
+    const key = `${cluster.text()}${uploaded}`
+    const outcomes =
+      plannedPullRequests.get(key) ??
+      each((text) => {
+        const facts = FactsJson.parse(JSON.parse(uploaded)) as Facts
+        const planned = planWithFacts(cluster.parse(text), facts)
+        return planOutcome(planned.plan === undefined ? 1 : 2, planned, facts)
+      })
+    plannedPullRequests.set(key, outcomes)
+    return outcomes
   },
 }
 

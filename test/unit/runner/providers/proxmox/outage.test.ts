@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { createDialer } from '../../../../../runner/clients/dial.ts'
 import type { ProxmoxConnection } from '../../../../../runner/config.ts'
@@ -165,6 +167,18 @@ test('the plan rejects a storage or an MTU that the node cannot use', async () =
   control.setFaults({ serverError: { probability: 1, match: '/pve1/network' } })
   const { notes } = site.plan(site.spec, await gatherFacts(site.spec, site.lan))
   expect(notes).toContainEqual(expect.stringContaining('bridges of pve1 could not be read'))
+})
+
+test('a token that Proxmox refuses stops a command, and is recorded in the facts for the app', async () => {
+  await using site = await vmSite()
+  writeFileSync(
+    join(site.folder, 'token'),
+    site.token.replace(/.$/, (last) => (last === '0' ? '1' : '0')),
+  )
+  await expect(gatherFacts(site.spec, site.lan)).rejects.toMatchObject({ code: 'proxmox.credentials' })
+  const facts = await gatherFacts(site.spec, site.lan, undefined, 'record')
+  expect(facts.providerErrors).toEqual({ lab: expect.any(String) })
+  expect(() => site.plan(site.spec, facts)).toThrow(facts.providerErrors?.['lab'])
 })
 
 test('any one read may fail once, and doctor names a VM that is stopped', async () => {
