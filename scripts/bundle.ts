@@ -5,8 +5,11 @@ import { licenceNotices } from './licence-notices.ts'
 
 export const ROOT = join(import.meta.dirname, '..')
 
-/** Bundles the command with its libraries into `directory`. Each lazily imported module becomes a chunk of its own. */
-export async function bundle(directory: string): Promise<Metafile> {
+/**
+ * Bundles the command with its libraries into `directory`. Each lazily imported module becomes a chunk of its own.
+ * @param keepsComments - Leaves the whitespace, and the comments that name each module's source.
+ */
+export async function bundle(directory: string, keepsComments = false): Promise<Metafile> {
   rmSync(directory, { recursive: true, force: true })
   const { metafile } = await build({
     absWorkingDir: ROOT,
@@ -20,7 +23,7 @@ export async function bundle(directory: string): Promise<Metafile> {
     metafile: true,
     // V8 keeps each loaded chunk's source in memory, at two bytes a character if any comment has one beyond Latin-1.
     // Names stay, for stack traces.
-    minifyWhitespace: true,
+    minifyWhitespace: !keepsComments,
     lineLimit: 200,
     logLevel: 'warning',
     // Optional native add-ons of ssh2, which falls back to JavaScript without them, and Ink's optional debugger.

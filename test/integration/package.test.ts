@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import {
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -15,6 +16,7 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import manifest from '../../package.json' with { type: 'json' }
+import { bundle } from '../../scripts/bundle.ts'
 import { simGithub } from '../../sim/github/server.ts'
 import { commands } from '../../src/cli/commands/index.ts'
 import type { Command } from '../../tour/child.ts'
@@ -55,15 +57,24 @@ describe('the installed tarball', () => {
       .map((entry) => relative(installed, join(entry.parentPath, entry.name)))
       .filter((path) => !path.startsWith(`node_modules/${RUNTIME}/`))
 
+  /** The path of each bundled module. esbuild names it in a comment, which the shipped command lacks. */
+  let sources: readonly string[]
+  beforeAll(async () => {
+    const commented = subdirectory('commented')
+    await bundle(commented, true)
+    sources = globSync([join(commented, '*.js'), join(installed, 'dist/worker/**/*.js')]).flatMap(
+      (path) => readFileSync(path, 'utf8').match(/(?<=^\/\/ )[\w.-]+\/\S+$/gm) ?? [],
+    )
+  })
+
   test('holds only the launcher, the bundle and files for deployment, in less than 40 MB', () => {
     const top = new Set(files().map((path) => path.split('/')[0]))
     expect(top).toEqual(new Set(['LICENSE', 'README.md', 'bin', 'deploy', 'dist', 'package.json', 'renovate']))
     expect(files().reduce((sum, path) => sum + statSync(join(installed, path)).size, 0)).toBeLessThan(
       MAX_INSTALLED_BYTES,
     )
-    // esbuild names the source of each module in a comment.
-    const testCode = /^\/\/ (test|sim|lab|tour|bench)\/.*\.ts$/m
-    expect(files().filter((path) => testCode.test(readFileSync(join(installed, path), 'utf8')))).toEqual([])
+    expect(sources).toContain('src/cli/main.ts')
+    expect(sources.filter((path) => /^(test|sim|lab|tour|bench)\/.*\.ts$/.test(path))).toEqual([])
   })
 
   test('carries the licences of the bundled libraries', () => {
@@ -77,11 +88,9 @@ describe('the installed tarball', () => {
     const { components } = JSON.parse(readFileSync(join(installed, 'dist/sbom.cdx.json'), 'utf8')) as {
       components: { name: string; purl: string }[]
     }
-    // esbuild names the source of each module in a comment.
-    const sources = files()
-      .filter((path) => path.endsWith('.js'))
-      .flatMap((path) => readFileSync(join(installed, path), 'utf8').match(/^\/\/ node_modules\/\S+$/gm) ?? [])
-    const names = sources.map((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1])
+    const names = sources
+      .filter((source) => source.startsWith('node_modules/'))
+      .map((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1])
     expect(new Set(components.map(({ name }) => name))).toEqual(new Set(names))
     expect(components.map(({ purl }) => purl)).toContain(
       `pkg:npm/%40octokit/rest@${manifest.devDependencies['@octokit/rest']}`,
