@@ -41,7 +41,10 @@ export function affectedClusters(
   return names.filter((name) => !sameFiles(before.get(name)?.files, now.get(name)?.files))
 }
 
-function sameFiles(a: ReadonlyMap<string, string> | undefined, b: ReadonlyMap<string, string> | undefined): boolean {
+export function sameFiles(
+  a: ReadonlyMap<string, string> | undefined,
+  b: ReadonlyMap<string, string> | undefined,
+): boolean {
   if (a === undefined || b === undefined || a.size !== b.size) return a === b
   for (const [path, blob] of a) if (b.get(path) !== blob) return false
   return true

@@ -1,9 +1,10 @@
 import { digest } from '../../core/base/canonical.ts'
+import { LimitedMap } from '../../core/base/limited-map.ts'
 import { byCodeUnit } from '../../core/base/order.ts'
 import type { RepoInfo } from '../../ports/forge.ts'
 import { after, type App, forgeOf, isDue } from '../app.ts'
 import { updateDocument, forEachDocument } from '../state/update-document.ts'
-import { type ClusterTree, clusterTrees } from '../repository/cluster-tree.ts'
+import { type ClusterTree, clusterTrees, sameFiles } from '../repository/cluster-tree.ts'
 import { type ClusterDocument, type JobDocument, keys } from '../state/documents.ts'
 import { openBundlePullRequest } from '../repository/bundle-pull-request.ts'
 import { isUnplannable, markUnplannable } from '../tasks/mark-unplannable.ts'
@@ -14,14 +15,23 @@ import { detachedSince } from '../state/detached.ts'
 /** Backoff after a failure. It is retried for as long as the cluster's directory stays the same. */
 const FIRST_WAIT_MS = 240_000
 const LONGEST_WAIT_MS = 3_600_000
+const CACHED_FILES = 10_000
 
 /** Digest of the URL and the branch that a GitOps engine follows. */
 export function gitAddress({ git }: RepoInfo): string {
   return digest([git.sshUrl, git.branch])
 }
 
-function digestOfTree(info: RepoInfo, tree: ClusterTree): string {
-  return digest([gitAddress(info), [...tree.files].sort(([a], [b]) => byCodeUnit(a, b))])
+/** Every push syncs the default branch, and comparing a directory with the last one is cheaper than hashing it. */
+const lastDigests = new LimitedMap<{ readonly files: ClusterTree['files']; readonly value: string }>(CACHED_FILES)
+
+function digestOfTree(info: RepoInfo, { cluster, files }: ClusterTree): string {
+  const address = gitAddress(info)
+  const last = lastDigests.get(`${address}/${cluster}`)
+  if (last !== undefined && sameFiles(last.files, files)) return last.value
+  const value = digest([address, [...files].sort(([a], [b]) => byCodeUnit(a, b))])
+  lastDigests.set(`${address}/${cluster}`, { files, value }, files.size)
+  return value
 }
 
 /** Schedules a check of each cluster whose directory, repository URL or branch has changed. */

@@ -14,8 +14,18 @@ export const isFleetFile = (path: string): boolean => /^fleet\.ya?ml$/.test(base
 export const hasReferences = (path: string): boolean =>
   KUSTOMIZATION_FILES.includes(baseName(path)) || isFleetFile(path)
 
+/** Each review reads every kustomization, and the unchanged ones are parsed only once. */
+const known = new WeakMap<ParsedFile, { readonly from: string; readonly references: readonly Reference[] }>()
+
 /** The files that a kustomization or `fleet.yaml` names. Some may be directories or URLs. */
-export function referencesIn(from: string, { documents }: ParsedFile): readonly Reference[] {
+export function referencesIn(from: string, file: ParsedFile): readonly Reference[] {
+  const last = known.get(file)
+  const references = last?.from === from ? last.references : readReferences(from, file)
+  known.set(file, { from, references })
+  return references
+}
+
+function readReferences(from: string, { documents }: ParsedFile): readonly Reference[] {
   const fields = documents[0]?.value
   const as = (role: Reference['role'], entries: readonly string[]): readonly Reference[] =>
     entries.flatMap((entry) => {
