@@ -14,6 +14,7 @@ async function run() {
   // If the parent launcher is killed, no runner may keep working unsupervised.
   if (process.channel) {
     process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'))
+    process.once('exit', (status) => process.connected && process.send(status, () => undefined))
     process.channel.unref()
   }
   enableCompileCache()
@@ -42,10 +43,13 @@ function relaunch() {
     process.stderr.write(`slipway cannot start ${runtime}: ${error.message}. Install Node ${REQUIRED_NODE} or newer.\n`)
     process.exit(1)
   })
-  child.on('exit', (status, signal) => {
-    process.exitCode = status ?? 1
+  // Ctrl-C reaches the child twice. The forwarded copy can kill it after its work is done, when Node has no handlers left.
+  let finished
+  child.on('message', (status) => (finished = status))
+  child.on('close', (status, signal) => {
+    process.exitCode = finished ?? status ?? 1
     for (const forwarded of FORWARDED_SIGNALS) process.off(forwarded, forward)
-    if (signal) process.kill(process.pid, signal)
+    if (signal && finished === undefined) process.kill(process.pid, signal)
   })
 }
 
