@@ -1,5 +1,5 @@
 import { namedUnits } from '../../runner/cluster/gitops/read-units.ts'
-import { summarizeEngine } from '../../src/core/gitops/engine-status.ts'
+import { summarizeEngine } from '../../src/core/health/engine-status.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
 import type { EngineStatus } from '../../src/core/model/facts.ts'
 import type { GitopsEngine } from '../../src/core/model/gitops-engine.ts'

@@ -5,7 +5,7 @@ import {
   failingUnits,
   statusFromFault,
   summarizeEngine,
-} from '../../../src/core/gitops/engine-status.ts'
+} from '../../../src/core/health/engine-status.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { shortMessage } from '../../../src/core/model/conditions.ts'
 import type { EngineStatus } from '../../../src/core/model/facts.ts'

@@ -1,4 +1,4 @@
-import { type EngineUnit, unitWithParts } from '../../../src/core/gitops/engine-status.ts'
+import { type EngineUnit, unitWithParts } from '../../../src/core/health/engine-status.ts'
 import { keyOf } from '../../../src/core/health/workload.ts'
 import type { Component, KubeObject } from '../../../src/core/model/component.ts'
 import type { GitopsEngine, WatchedObject } from '../../../src/core/model/gitops-engine.ts'

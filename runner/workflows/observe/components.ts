@@ -1,5 +1,5 @@
 import { engineOf } from '../../../src/blueprint/engines.ts'
-import { failingUnits, summarizeEngine, unitState } from '../../../src/core/gitops/engine-status.ts'
+import { failingUnits, summarizeEngine, unitState } from '../../../src/core/health/engine-status.ts'
 import { describeReadiness, isCarrier, workloadSummarizer } from '../../../src/core/health/apps.ts'
 import { WORKLOAD_KINDS } from '../../../src/core/health/workload.ts'
 import { KUBERNETES, workloadOwners } from '../../../src/core/health/workload-owners.ts'

@@ -1,5 +1,5 @@
 import { publicMessage } from '../../../src/core/gitops/engine-problem.ts'
-import { summarizeEngine } from '../../../src/core/gitops/engine-status.ts'
+import { summarizeEngine } from '../../../src/core/health/engine-status.ts'
 import { namedUnits, readExisting } from '../../cluster/gitops/read-units.ts'
 import type { IdentityAction } from '../../../src/core/rotation/age-key.ts'
 import { Problem } from '../../../src/core/base/problem.ts'

@@ -1,4 +1,4 @@
-import { AWAITS_OTHER_UNIT } from '../health/apply-error.ts'
+import { AWAITS_OTHER_UNIT } from './apply-error.ts'
 import { shortMessage } from '../model/conditions.ts'
 import type { EngineStatus } from '../model/facts.ts'
 import { type Fault, objectKey } from '../model/rollout.ts'
