@@ -488,7 +488,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
         const client = await appClient(identity, keys.read(SIGNING_KEY_FILE)!, systemClock)
         const lan: LanAccess<ClusterLan> = {
           open: (input) => openLan(config, keys, input, clockOfRunner),
-          gather: gatherFacts,
+          gather: (spec, lan, onRefusal) => gatherFacts(spec, lan, undefined, onRefusal),
           health: readHealth,
           probe: probeHost,
           rotate,
