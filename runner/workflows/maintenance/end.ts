@@ -156,7 +156,8 @@ async function startStrays(
       for (const placement of await locate(session, Math.max(0, context.deadline - monotonicNow(session.clock)))) {
         if (placement instanceof Problem) faults.push(placement.what)
         else {
-          for (const [vmid, node] of placement.unread) if (ids.includes(vmid)) faults.push(`${node} is unreachable`)
+          for (const [vmid, node] of placement.unread)
+            if (ids.includes(vmid)) faults.push(`Proxmox cannot read VM ${vmid} on ${node}`)
           for (const stray of placement.strays.filter(({ vmid }) => ids.includes(vmid) && !results.has(vmid)))
             results.set(stray.vmid, await startStray(session, stray, context))
         }
@@ -166,7 +167,9 @@ async function startStrays(
   )
   // Without a failure, a VM that was not found has been deleted since.
   const missed = (vmid: number): MachineResult<StartOutcome>[] =>
-    failure instanceof Problem ? [{ name: `VM ${vmid}`, outcome: 'not-started', reason: failure.what }] : []
+    failure instanceof Problem
+      ? [{ name: `VM ${vmid}`, outcome: 'not-started', reason: failure.what, code: 'maintenance.placement-unknown' }]
+      : []
   return ids.flatMap((vmid) => results.get(vmid) ?? missed(vmid))
 }
 

@@ -28,6 +28,8 @@ export interface MachineResult<Outcome extends string> {
   readonly name: string
   readonly outcome: Outcome
   readonly reason?: string | undefined
+  /** Set if the machine's state could not be read. */
+  readonly code?: 'maintenance.placement-unknown'
 }
 
 /** One call of `maintenance start` or `end`. */

@@ -14,7 +14,7 @@ export const maintenanceEnd: CommandSpec<MaintenanceOptions> = {
   details:
     'Starts the VMs that `maintenance start` stopped, waits for the API, etcd and the nodes, and uncordons the nodes that it drained. It does nothing if the cluster is not in maintenance.',
   output:
-    "{ cluster: string, outcome: 'healthy' | 'unhealthy' | 'not-in-maintenance', paused: boolean, machines: { name: string, outcome: 'started' | 'running' | 'left-off' | 'not-started', reason?: string }[], problems: Problem[] }",
+    "{ cluster: string, outcome: 'healthy' | 'unhealthy' | 'not-in-maintenance', paused: boolean, machines: { name: string, outcome: 'started' | 'running' | 'left-off' | 'not-started', reason?: string, code?: string }[], problems: Problem[] }",
   exits: {
     0: 'the cluster is healthy and the pause has ended, or it was not in maintenance',
     1: 'error',

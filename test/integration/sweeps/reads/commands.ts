@@ -201,7 +201,12 @@ const status: Command = {
 }
 
 interface Maintained {
-  readonly machines: readonly { readonly name: string; readonly outcome: string; readonly reason?: string }[]
+  readonly machines: readonly {
+    readonly name: string
+    readonly outcome: string
+    readonly reason?: string
+    readonly code?: string
+  }[]
   readonly warnings: readonly ProblemFields[]
   readonly paused: boolean
 }
@@ -216,7 +221,9 @@ function maintenance(words: string, exits: Command['exits'], stopped: readonly s
       const { machines = [], warnings = [], paused, problems } = output<Maintained>(ran)
       const all = [...problems, ...warnings]
       const verdict = { machines: machines.map(({ name, outcome }) => `${name} ${outcome}`), paused, all: codesOf(all) }
-      const unread = machines.filter(({ reason }) => reason?.includes(INJECTED)).map(({ name }) => name)
+      const unread = machines
+        .filter(({ reason, code = '' }) => UNKNOWN_CODES.has(code) || reason?.includes(INJECTED))
+        .map(({ name }) => name)
       return { maintenance: { exit: ran.status, verdict, unknowns: [...unknownsIn(all), ...unread] } }
     },
   }
