@@ -50,7 +50,7 @@ spec:
     spec: { restartPolicy: Never, containers: [{ name: migrate, image: '${IMAGE}:1.35.0', command: ['false'] }] }
 `
 /** The shop exits until its database, which takes 100 seconds to start, answers. */
-const SHOP = `${app('shop', { script: 'wget -q -T 2 -O - http://db:8080/hostname && sleep 86400' })}---
+const SHOP = `${app('shop', { script: 'nc -w 2 db 8080 </dev/null && sleep 86400' })}---
 ${app('db', {
   script: 'sleep 100; httpd -f -p 8080 -h /etc',
   container: { readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 2 } },
@@ -124,7 +124,7 @@ test(
 
     const failures = new Map([
       [job, /Job `default\/migrate`.*`BackoffLimitExceeded`/],
-      [version, /HelmRelease `default\/greeter`/],
+      [version, /HelmChart `default\/default-greeter`: `InvalidChartReference`/],
       [reloaded, /`default\/reloader`.*`CrashLoopBackOff`/],
       [charted, /`default\/resolver`.*`CrashLoopBackOff`/],
       [certificate, /Certificate `default\/shop-tls`/],

@@ -47,7 +47,7 @@ export async function readWorkloads(
 export async function readOther(
   one: ScopeObject,
   workloads: readonly ChangedWorkload[],
-  { since }: Rollout,
+  { since, scope }: Rollout,
   reader: ClusterReader,
 ): Promise<ObjectHealth> {
   const { apiVersion, kind, namespace, name } = one
@@ -59,7 +59,11 @@ export async function readOther(
     return { object, symptom: { object, reason: 'NotFound', graceMs: Infinity } }
   // A ConfigMap or Secret is never read. It is proven by a pod that has started with it.
   const readers = workloads.filter(({ configuration }) => isAmong(one, configuration))
-  if (readers.some(({ newestPodAt = '' }) => Date.parse(newestPodAt) >= Date.parse(since))) return { object }
+  // The engine can be quicker than the app, so the pods of a new template may be older than the rollout.
+  const newTemplates = new Set(scope.objects.filter(({ keeps }) => keeps !== 'pods').map(objectKey))
+  const hasNewPod = ({ object: key, newestPodAt = '' }: ChangedWorkload): boolean =>
+    newTemplates.has(key) || Date.parse(newestPodAt) >= Date.parse(since)
+  if (readers.some(hasNewPod)) return { object }
   if (readers.length > 0) return { object, unproven: 'NotRestarted' }
   if (apiVersion === undefined || !reportsHealth(one)) return { object, unproven: 'OnlyApplied', isFinal: true }
   try {

@@ -55,7 +55,9 @@ export function publicDisclosure({ scope, closed }: Pick<RolloutStatus, 'scope' 
   function partialName({ kind, name }: ObjectName): string {
     const [, set] = /^(.+)-\d+$/.exec(name) ?? []
     const isReplica = kind === 'Pod' && objects.some((one) => one.kind === 'StatefulSet' && one.name === set)
-    if (isReplica || isNameInGit(name)) return name
+    // Flux names the HelmChart of a release after the release's namespace and name.
+    const isChartOfRelease = kind === 'HelmChart' && units.some((one) => `${one.namespace}-${one.name}` === name)
+    if (isReplica || isChartOfRelease || isNameInGit(name)) return name
     const [owner] = [...units.filter(({ opaque }) => opaque), ...nearby, ...(kind === 'Pod' ? objects : [])]
       .filter((one) => name.startsWith(`${one.name}-`))
       .toSorted((a, b) => b.name.length - a.name.length)

@@ -91,6 +91,8 @@ test.each([
   ['Deployment photos/wiki', 'Deployment photos/wiki'],
   ['Deployment hunter2/wiki-hunter2', 'Deployment */wiki-*'],
   ['Deployment photos/db-hunter2', 'Deployment photos/*'],
+  ['HelmChart photos/photos-wiki', 'HelmChart photos/photos-wiki'],
+  ['HelmChart photos/photos-hunter2', 'HelmChart photos/*'],
   ['Pod photos/db-0', 'Pod photos/db-0'],
   ['Pod photos/immich-server-1234', 'Pod photos/immich-server-*'],
   ['Namespace hunter2', 'Namespace *'],

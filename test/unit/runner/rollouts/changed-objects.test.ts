@@ -225,6 +225,14 @@ describe('a changed ConfigMap', () => {
     },
   )
 
+  test('is proven by the pods of a new template, even if the engine was quicker than the app', async () => {
+    const site = configured(rollout(1, [...SETTINGS, 'Deployment web']))
+    site.deployment('web', { mounts: 'settings', createdAt: START - 5_000 })
+    await site.states(110)
+    const [result] = await site.watch(10)
+    expect([result?.state, result?.unproven]).toEqual(['healthy', undefined])
+  })
+
   test('lists its namespace once, and then costs the same among 200 apps as among 20', async () => {
     const costs = []
     for (const apps of [20, 200]) {
