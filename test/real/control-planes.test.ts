@@ -82,7 +82,7 @@ while pidof kube-apiserver; do kill -KILL $(pidof kube-apiserver); sleep 1; done
     console.log(honest)
     expect(honest).toMatch(/last seen at.*without a push/s)
     expect(honest).not.toMatch(/a new cluster|nothing is destroyed/)
-    await expect(checkout.run('slipway status home')).rejects.toThrow(/API is unreachable/)
+    expect(await checkout.run('slipway status home 2>&1 || echo "exit $?"')).toMatch(/unreachable[^]*exit 1/)
 
     await onEach('mv /root/kube-apiserver.yaml /etc/kubernetes/manifests')
     const real = await planThat('the real plan', /^### `home`: 1 machine reboots/m)

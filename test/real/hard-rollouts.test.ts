@@ -96,6 +96,12 @@ test(
       }),
     })
     const first = await homelab.merge('apps', /default\/innocent/)
+    const merge = async (name: string, text: string): Promise<number> => {
+      await push(name, { [`${APPS}/${name}.yaml`]: text })
+      return homelab.merge(name, /home/)
+    }
+    // This one takes the longest to fail.
+    const certificate = await merge('tls', CERTIFICATE)
 
     // A file that is listed twice
     const twice = await push('twice', { [`${APPS}/kustomization.yaml`]: list([...NAMES, 'innocent']) })
@@ -105,11 +111,6 @@ test(
     }, WAIT)
     await result(first, HEALTHY)
 
-    const merge = async (name: string, text: string): Promise<number> => {
-      await push(name, { [`${APPS}/${name}.yaml`]: text })
-      return homelab.merge(name, /home/)
-    }
-    const certificate = await merge('tls', CERTIFICATE)
     const shop = await merge('shop', SHOP)
     const job = await merge('job', JOB)
     const version = await merge('greeter', greeter(files.url, '9.9.9'))
