@@ -309,7 +309,7 @@ describe('publishing', () => {
     )
   })
 
-  test('one failure has one comment, whoever is blamed, and another failure after a block has its own', async () => {
+  test('posts one comment per failure even if the blame changes, and another for a new failure', async () => {
     const { h, report } = await rolloutSite()
     const [same, other] = [await mergeChange(h, appFile('web', 1)), await mergeChange(h, appFile('db', 1))]
     const texts = (number: number) =>
