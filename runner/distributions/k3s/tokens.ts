@@ -1,7 +1,9 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import { runScript, tryScript } from '../../host/run-script.ts'
+import type { Problem } from '../../../src/core/base/problem.ts'
+import { runScript, type ScriptFailure, tryScript } from '../../host/run-script.ts'
+import { scriptProblem } from '../../host/script-problem.ts'
 import type { LanKeys } from '../../state/keys.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ActionContext } from '../../executor/action.ts'
@@ -50,12 +52,7 @@ export async function initTokens({ target }: Step<'init-k3s'>, lan: Lan, context
     timeoutMs: READ_TIMEOUT_MS,
     signal: context.signal,
     quotable: () => '',
-    failure: {
-      operation: `reading the K3s tokens on ${target.machine}`,
-      code: 'k3s.start',
-      remedy: `Check ${TOKEN_FILE} on ${target.machine}.`,
-      next: 'apply',
-    },
+    failure: readFailure(target.machine),
   })
   if (!recordTokens(stdout, lan.keys)) lan.keys.recordK3sAgentToken(randomBytes(AGENT_TOKEN_BYTES).toString('hex'))
   return { token: await lan.keys.k3sToken(), agentToken: lan.keys.k3sAgentToken() }
@@ -77,6 +74,7 @@ export async function joinTokens(step: Step<'join-k3s'>, lan: Lan, context: Acti
 /**
  * Reads the tokens from a server, because an administrator may have rotated them. Returns the CA hash, or `undefined` if
  * no server of the spec can be asked, as when the only one is being replaced.
+ * @throws Problem `k3s.start` if no server returns its tokens, and one cannot read them.
  */
 async function refreshTokens(step: Step<'join-k3s'>, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
   const { spec, keys } = lan
@@ -84,16 +82,30 @@ async function refreshTokens(step: Step<'join-k3s'>, lan: Lan, { signal }: Actio
   const servers = spec.machines
     .filter(({ role }) => role === 'control-plane')
     .toSorted((a, b) => Number(a.name === step.target.machine) - Number(b.name === step.target.machine))
+  let unreadable: Problem | undefined
   for (const server of servers) {
-    const { exit, stdout } = await tryScript(lan, targetOf(server, lan), READ_FROM_MEMBER, {
+    const { exit, stdout, stderr, problem } = await tryScript(lan, targetOf(server, lan), READ_FROM_MEMBER, {
       timeoutMs: READ_TIMEOUT_MS,
       signal,
       parameters: { MARK: ownerMark(spec, server.name) },
       tolerate: 'all',
     })
     if (exit === 0 && recordTokens(stdout, keys)) return /^ca-hash=([0-9a-f]{64})$/m.exec(stdout)?.[1]
+    if (exit === 0 || problem !== undefined) continue
+    const failure = readFailure(server.name)
+    unreadable ??= scriptProblem(server.name, failure.operation, { exit, stderr, stdout: '' }, failure)
   }
+  if (unreadable !== undefined) throw unreadable
   return undefined
+}
+
+function readFailure(machine: string): ScriptFailure {
+  return {
+    operation: `reading the K3s tokens on ${machine}`,
+    code: 'k3s.start',
+    remedy: `Restore that file on ${machine}. The other servers and the backups have a copy.`,
+    next: 'apply',
+  }
 }
 
 /** K3s hashes its self-signed CA as the PEM file that it also embeds in the admin kubeconfig. */

@@ -28,6 +28,16 @@ test('a new cluster gives agents their own token, and joining machines the CA ha
   expect((await site.run(site.firstPlan(), INIT)).outcome).toEqual(SUCCEEDED)
   const agentToken = read(site, 'cp-1', AGENT_TOKEN)
   expect(agentToken).toMatch(/^[0-9a-f]{64}$/)
+  // A token that cannot be read is not a missing one: agents would be given the server token.
+  for (const damage of ['mkdir', 'touch']) {
+    await site.world.hosts.runAsRoot('cp-1', `mv ${AGENT_TOKEN} /root/token; ${damage} ${AGENT_TOKEN}`)
+    const { outcome } = await site.run(site.firstPlan(), ({ id }) => id === 'join-k3s/w-1')
+    const problem = { code: 'k3s.start', where: 'cp-1', what: expect.stringContaining(AGENT_TOKEN) }
+    expect(outcome).toMatchObject({ failed: [{ problem }] })
+    expect(JSON.stringify(outcome)).not.toContain(K3S_TOKEN)
+    expect([site.keys.k3sAgentToken(), read(site, 'w-1', TOKEN)]).toEqual([agentToken, undefined])
+    await site.world.hosts.runAsRoot('cp-1', `rm -r ${AGENT_TOKEN}; mv /root/token ${AGENT_TOKEN}`)
+  }
   // The servers are the source of truth, as after a manual rotation.
   site.keys.recordK3sToken('outdated')
   site.keys.recordK3sAgentToken(undefined)
