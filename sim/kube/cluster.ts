@@ -52,6 +52,8 @@ export interface K3sControl {
    * password.
    */
   admit(node: string, password: string): string | undefined
+  /** Moves the contents of SQLite into a new etcd, whose only member is this server. */
+  migrateToEtcd(node: NodeInfo): void
   /** Records that a server has started. */
   serves(node: string, started: K3sServer): void
   /** Creates the objects from `server/manifests` that do not exist yet. */

@@ -78,8 +78,17 @@ export function k3sControl(seams: K3sContext): K3sControl {
     return undefined
   }
   const servers = new Map<string, K3sServer>()
+  /** A restore replaces `init`, and with it the datastore. */
+  let migrated: K3sInit | undefined
   return {
     admit,
+    migrateToEtcd({ name, labels, annotations }) {
+      migrated = seams.init
+      api.mutate(nodes(), api.get(nodes(), undefined, name), ({ metadata }) => {
+        metadata.labels = { ...metadata.labels, ...labels }
+        metadata.annotations = { ...metadata.annotations, ...annotations }
+      })
+    },
     async join({ user, token, password, node: joining, critical }) {
       const { init } = seams
       // Any running server can handle the join.
@@ -97,7 +106,8 @@ export function k3sControl(seams: K3sContext): K3sControl {
         await seams.joinAgent(node)
         return undefined
       }
-      if (init.datastore !== 'etcd') return 'Error: cannot join a server to a cluster that has no etcd'
+      if (init.datastore !== 'etcd' && init !== migrated)
+        return 'Error: cannot join a server to a cluster that has no etcd'
       if (answering.some((server) => server.critical !== critical))
         return 'starting kubernetes: preparing server: failed to validate server configuration: critical configuration value mismatch between servers'
       if (seams.members().some(({ learner }) => learner))

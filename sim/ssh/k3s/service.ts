@@ -115,12 +115,26 @@ async function again(
   node.kubeletVersion = version
   await certificates(host, cluster)
   if (node.controlPlane) {
+    migrateFromSqlite(host, cluster, settings, version)
     cluster.k3s?.serves(node.nodeName, started(host, settings, version))
     tokenFiles(host, cluster, settings)
     cluster.k3s?.deploy(manifests(host))
   } else cluster.kubeletVersion(node.nodeName, version)
   cluster.kubelet(node.nodeName, 'running')
   return undefined
+}
+
+/**
+ * `cluster-init` matters only without etcd data. @see https://github.com/k3s-io/k3s/blob/master/pkg/etcd/etcd.go (Start,
+ * migrateFromSQLite)
+ */
+function migrateFromSqlite(host: SimHost, cluster: KubeCluster, settings: K3sSettings, version: string): void {
+  const database = host.disk.text(STATE)
+  if (settings['cluster-init']?.[0] !== 'true' || database === undefined) return
+  cluster.k3s?.migrateToEtcd(nodeInfo(host, 'server', settings, version, 'etcd'))
+  serverFiles(host, cluster, settings, 'etcd')
+  host.disk.put(`${STATE}.migrated`, database, 0o600)
+  host.disk.remove(STATE)
 }
 
 async function init(host: SimHost, token: string, settings: K3sSettings, version: string): Promise<string | undefined> {

@@ -6,20 +6,36 @@ import { K3S_BACKENDS } from './flannel.ts'
 import { observeHost } from '../../model/facts/observations.ts'
 import { ifPresent } from '../../base/observed.ts'
 
-export function checkDatastore({ spec, facts }: PlanContext<K3s>): readonly ProblemFields[] {
-  return spec.machines.flatMap(({ name }): readonly ProblemFields[] => {
+/** K3s converts SQLite to etcd, but not back. A backup of one cannot be restored as the other. */
+const LEAVE_SQLITE =
+  'To keep the cluster, first convert it by hand: see "Leave SQLite" in docs/how-to/k3s.md. To rebuild it empty, revert this change and set `lifecycle: destroy`; after that run, make the change with `datastore: etcd` and `lifecycle: keep`.'
+
+export function checkDatastore({ spec, facts, leaving }: PlanContext<K3s>): readonly ProblemFields[] {
+  const desired = spec.kubernetes.datastore
+  const changed = [...spec.machines, ...leaving].flatMap(({ name }): readonly ProblemFields[] => {
     const datastore = ifPresent(observeHost(facts, name))?.datastore
-    if (datastore === undefined || datastore === spec.kubernetes.datastore) return []
+    if (datastore === undefined || datastore === desired) return []
     return [
       {
         code: 'plan.datastore-changed',
-        what: `"${name}" uses the ${datastore} datastore, but the spec sets ${spec.kubernetes.datastore}`,
+        what: `"${name}" uses the ${datastore} datastore, but the spec sets ${desired}`,
         where: 'spec.kubernetes.datastore',
-        remedy: `Set \`datastore: ${datastore}\`. Migrating to another datastore is not supported.`,
+        remedy: datastore === 'sqlite' ? LEAVE_SQLITE : 'Set `datastore: etcd`. K3s cannot convert etcd to SQLite.',
         retry: 'never',
       },
     ]
   })
+  const server = leaving.find(({ node }) => node?.role === 'control-plane')
+  if (changed.length > 0 || desired !== 'sqlite' || server === undefined) return changed
+  return [
+    {
+      code: 'plan.sqlite-server',
+      what: `cannot replace "${server.name}": it has the cluster's SQLite database, which no other server can join`,
+      where: server.name,
+      remedy: LEAVE_SQLITE,
+      retry: 'never',
+    },
+  ]
 }
 
 export function checkImmutableSettings(context: PlanContext<K3s>): readonly ProblemFields[] {

@@ -66,7 +66,7 @@ function checkPackagedComponents(draft: Draft, kubernetes: K3s): readonly FilePr
         [
           'compat.k3s',
           `SQLite supports one control plane, but there are ${controlPlanes.length}`,
-          'Set `datastore: etcd`, or use a single control plane.',
+          'Set `datastore: etcd`, or use a single control plane. Convert or rebuild a running cluster first: see "Leave SQLite" in docs/how-to/k3s.md.',
         ],
       ),
     )

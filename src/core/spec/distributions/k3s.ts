@@ -29,7 +29,9 @@ export const k3sSchema = z.strictObject({
   datastore: z
     .enum(['etcd', 'sqlite'])
     .default('etcd')
-    .describe('`sqlite` supports only one control plane. It cannot be changed after the cluster is created.'),
+    .describe(
+      '`sqlite` supports only one control plane. A running cluster can be converted to `etcd` by hand, but not back.',
+    ),
   disable: z
     .array(z.enum(['traefik', 'servicelb', 'local-storage', 'metrics-server']))
     .default([])
