@@ -94,6 +94,11 @@ const dailyUse: Entries = [
     load: async () => (await import('./edit/node-add.ts')).nodeAdd,
   },
   {
+    name: 'node replace',
+    summary: 'Replace a machine in a cluster file with a new one',
+    load: async () => (await import('./edit/node-replace.ts')).nodeReplace,
+  },
+  {
     name: 'node remove',
     summary: 'Remove a machine from a cluster file',
     load: async () => (await import('./edit/node-remove.ts')).nodeRemove,

@@ -46,6 +46,21 @@ export function freeAddressNear(
   return free + count <= broadcast ? `${formatAddress(free)}/${prefixLength}` : undefined
 }
 
+/**
+ * A VM with the highest id of its provider and the highest address of its subnet. Counting from there skips the gaps,
+ * which may belong to a machine that the spec no longer has but that still runs.
+ */
+export function highestLike(vm: VirtualMachine, { machines }: ClusterSpec): VirtualMachine {
+  const vms = machines.filter((machine) => machine.kind === 'vm')
+  const numberOf = ({ address }: VirtualMachine): number => parseAddress(address) ?? 0
+  const subnet = (one: VirtualMachine): number => subnetOf(numberOf(one), vm.prefixLength).base
+  return {
+    ...vm,
+    vmid: Math.max(...vms.filter(({ provider }) => provider === vm.provider).map(({ vmid }) => vmid)),
+    address: formatAddress(Math.max(...vms.filter((one) => subnet(one) === subnet(vm)).map(numberOf))),
+  }
+}
+
 /** The first of the starter cluster's addresses that is in use, if any. */
 export function takenStarterAddress(
   first: number,
@@ -67,7 +82,7 @@ function takenAddresses(specs: readonly ClusterSpec[]): readonly NumberRange[] {
     ...single([
       spec.endpoint?.host,
       ...spec.machines.flatMap((machine) => [machine.address, machine.kind === 'vm' ? machine.gateway : undefined]),
-      ...Object.values(spec.providers).map(({ gateway }) => gateway),
+      ...Object.values(spec.providers).flatMap(({ gateway, nameservers }) => [gateway, ...nameservers]),
     ]),
     ...servicePool(spec).map(numbersOf),
   ])

@@ -12,11 +12,13 @@ export interface NextVm {
   readonly address: string | undefined
   /** One for each VM. */
   readonly nodes: readonly string[]
+  /** The addresses of the Proxmox nodes, if Proxmox was asked. */
+  readonly nodeAddresses: readonly string[]
   /** What the user should know, one sentence each. */
   readonly notes: readonly string[]
 }
 
-interface Request {
+export interface VmRequest {
   readonly spec: ClusterSpec
   /** Every cluster of the repository. */
   readonly all: readonly ClusterSpec[]
@@ -37,7 +39,7 @@ interface Survey {
 }
 
 /** Chooses an unused id and address, and a node with room. Without Proxmox, it goes by the repository alone. */
-export async function nextVm(request: Request): Promise<NextVm> {
+export async function nextVm(request: VmRequest): Promise<NextVm> {
   const { spec, all, like, demand, count } = request
   const notes: string[] = []
   const survey = await surveyProxmox(request).catch((error: unknown) => {
@@ -61,11 +63,12 @@ export async function nextVm(request: Request): Promise<NextVm> {
     id: survey?.id ?? freeId(all, like.vmid, count),
     address: freeAddressNear(like, all, survey?.addresses ?? [], count),
     nodes,
+    nodeAddresses: survey?.addresses ?? [],
     notes,
   }
 }
 
-async function surveyProxmox({ spec, all, like, count, config }: Request): Promise<Survey | undefined> {
+async function surveyProxmox({ spec, all, like, count, config }: VmRequest): Promise<Survey | undefined> {
   const provider = getOwn(spec.providers, like.provider)
   const connection = config && provider && getOwn(config.connections, provider.connection)
   if (config === undefined || provider === undefined || connection?.kind !== 'proxmox') return undefined

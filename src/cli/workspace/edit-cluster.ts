@@ -23,6 +23,12 @@ export interface EditOptions {
   readonly dryRun?: true
 }
 
+/** The new text of a cluster file, and what the user should know about it. */
+export interface Edit {
+  readonly text: string
+  readonly notes?: readonly string[]
+}
+
 /** What the commands that edit a cluster file have in common. */
 export const EDIT_COMMAND = {
   options: [
@@ -39,9 +45,9 @@ export const EDIT_COMMAND = {
  */
 export async function editCluster(
   call: Call<EditOptions>,
-  edit: (cluster: ParsedCluster, workspace: Workspace) => string | Promise<string>,
+  edit: (cluster: ParsedCluster, workspace: Workspace) => Edit | Promise<Edit>,
 ): Promise<number> {
-  const { args, options, globals, terminal, invocation, print, json } = call
+  const { args, options, globals, terminal, invocation, print, printError, json } = call
   const workspace = await openWorkspace(globals, terminal)
   const [before] = await readBuildable(workspace, args.slice(0, 1))
   const reject = (problems: ParsedCluster['problems']): number => {
@@ -54,11 +60,12 @@ export async function editCluster(
   const { cluster, file } = before
   const path = writablePath(workspace.copy.root, file)
   const original = readFileSync(path)
-  const text = await edit(before, workspace)
+  const { text, notes = [] } = await edit(before, workspace)
   const read: Workspace['read'] = async (paths) => new Map([...(await workspace.read(paths)), [file, text]])
   const [after] = await readBuildable({ ...workspace, read }, [cluster])
   if (after?.spec === undefined) return reject(after?.problems ?? [])
 
+  for (const note of notes) printError(`! ${note}\n`)
   const changed = text !== before.text
   if (options.dryRun === true) {
     print(text)

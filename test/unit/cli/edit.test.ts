@@ -306,6 +306,132 @@ describe('node', () => {
   })
 })
 
+const specOf = (text: string) => parseClusterSpec(text, FILE, { repository: NO_ORIGIN }).spec!
+const OTHER_KEY = HOST_KEY.replace('2r4e', '2r4f')
+const withEndpoint = (endpoint: string) => SPEC.replace('  providers:', `  endpoint: ${endpoint}\n  providers:`)
+const k3s = (more = '') => SPEC.replace('distribution: kubeadm', `distribution: k3s${more}`)
+
+describe('node add, with the endpoint on the only control plane', () => {
+  const ADD = ['node', 'add', 'home', 'cp-{2..3}']
+
+  test('moves it to kube-vip on an address that no machine or resolver has', async () => {
+    const { run, read } = repository(SPEC.replace('10.4.0.1 }', '10.4.0.1, nameservers: [10.4.0.27] }'))
+    const { status, err } = await run(...ADD, '--address', '10.4.0.25../24')
+    expect([status, err]).toEqual([0, expect.stringContaining('moves from 10.4.0.11 to 10.4.0.28')])
+    expect(specOf(read()).endpoint).toMatchObject({ host: '10.4.0.28', keptBy: 'kube-vip' })
+    expect(machinesOf(read()).filter(({ role }) => role === 'control-plane')).toHaveLength(3)
+  })
+
+  test.each([
+    ['{ address: 10.4.0.11, keptBy: control-plane, certSANs: [api.lan] }', ['api.lan']],
+    ['k8s.lan', ['k8s.lan']],
+  ])('takes --endpoint, and keeps the names of %s', async (endpoint, certSANs) => {
+    const { run, read } = repository(withEndpoint(endpoint))
+    await run(...ADD, '--endpoint', '10.4.0.9')
+    expect(specOf(read()).endpoint).toMatchObject({ host: '10.4.0.9', keptBy: 'kube-vip', certSANs })
+  })
+
+  test('names a command that gives K3s servers a shared address', async () => {
+    const { run, read } = repository(k3s())
+    const [, value = ''] = /config set home endpoint '(.*)'/.exec((await run(...ADD)).err) ?? []
+    expect(specOf(read()).endpoint).toMatchObject({ host: '10.4.0.11' })
+    await run('config', 'set', 'home', 'endpoint', value)
+    expect(specOf(read()).endpoint).toMatchObject({ host: '10.4.0.25', keptBy: 'kube-vip' })
+  })
+})
+
+describe('node replace', () => {
+  test.each(['w-1', 'w-2', 'w-4'])(
+    'gives %s a successor with the same settings, and changes no other',
+    async (name) => {
+      const { run, read } = repository()
+      expect((await run('node', 'replace', 'home', name)).status).toBe(0)
+      const successor = { name: 'w-5', vmid: 415, address: '10.4.0.25' }
+      expect(machinesOf(read())).toEqual(
+        machinesOf(SPEC).map((one) => (one.name === name ? { ...one, ...successor } : one)),
+      )
+      expect(read().match(/#.*/g)).toEqual(SPEC.match(/#.*/g))
+    },
+  )
+
+  test('does not reuse the id or address of a machine that was just replaced', async () => {
+    const { run, read } = repository()
+    await run('node', 'replace', 'home', 'w-2')
+    await run('node', 'replace', 'home', 'w-1')
+    expect(machinesOf(read())[1]).toMatchObject({ name: 'w-6', vmid: 416, address: '10.4.0.26' })
+  })
+
+  test('moves the endpoint of a cluster of one node, sets the image and drops the MAC address', async () => {
+    const alone = SPEC.replace(/ {2}- \{ name: 'w-.*NoSchedule\n/s, '').replace('debian-13', 'debian-12')
+    const { run, read } = repository(alone.replace('id: 401', "id: 401, mac: 'BC:24:11:00:04:21'"))
+    await run('node', 'replace', 'home', 'cp-1', '--image', 'debian-13', '--node', 'pve2')
+    expect(read()).toBe(
+      `${alone.replace('debian-12', 'debian-13').replace('cp-1', 'cp-2').replace('pve1, id: 401, address: 10.4.0.11', 'pve2, id: 402, address: 10.4.0.12')}  endpoint: { address: 10.4.0.13, managedBy: kube-vip }\n`,
+    )
+  })
+
+  test.each([
+    ['nuc', 'nuc-2', 1],
+    ['w-3', 'w-5', 0],
+  ])('makes an existing host the successor of %s', async (old, name, taints) => {
+    const { run, read } = repository()
+    await run('node', 'replace', 'home', old, '--host', 'ada@10.4.0.9', '--host-key', OTHER_KEY)
+    const successor = machinesOf(read()).find((one) => one.name === name)
+    expect(successor).toMatchObject({ kind: 'host', address: '10.4.0.9', user: 'ada', hostKey: OTHER_KEY })
+    expect([successor?.taints.length, machinesOf(read()).length]).toEqual([taints, 6])
+  })
+
+  test('follows an address that must be a node, and lists the other references', async () => {
+    const components =
+      '  components:\n    traefik: { address: 10.4.0.21 }\n    nfs: { server: 10.4.0.21, path: /data }\n'
+    const { run, read, folder } = repository(k3s('\n    disable: [traefik, local-storage]') + components)
+    mkdirSync(join(folder, 'clusters/home/apps'))
+    writeFileSync(join(folder, 'clusters/home/apps/a.yaml'), 'a: w-10\nb: 10.4.0.210\nnodeName: w-1\n')
+    const { err, out } = await run('node', 'replace', 'home', 'w-1')
+    expect(err + out + read()).toContain(components.replace('10.4.0.21', '10.4.0.25'))
+    expect(err).toContain(`${FILE}:${read().split('\n').length - 1}, clusters/home/apps/a.yaml:3\n`)
+  })
+
+  test.each([
+    ['--name w-1', 'w-1', SPEC, 'same name'],
+    ['--address 10.4.0.21', 'w-1', SPEC, 'same address'],
+    ['--id 411', 'w-1', SPEC, 'same id'],
+    ['--endpoint 10.4.0.9', 'w-1', SPEC, 'does not move the API endpoint'],
+    ['--name mini', 'nuc', SPEC, 'Pass --host'],
+    ['--image debian-13', 'w-1', SPEC.replace('image: debian-13', 'template: 9000'), 'providers.pve.template'],
+    ['--name cp-2', 'cp-1', k3s('\n    datastore: sqlite'), 'Create another cluster'],
+    ['--name cp-2', 'cp-1', k3s('\n    tailnet: { connection: ts }'), 'managedBy: external'],
+    ['--name w-5', 'w-1', SPEC.replace('[pve1, pve2]', "'pve1, pve2'"), 'would also change w-2'],
+    ['--name w-5', 'w-1', `\`\`\`yaml\n${SPEC}\`\`\`\n`, 'not a plain YAML list'],
+  ])('rejects %s for %s (%#)', async (flags, name, text, message) => {
+    const { run, read } = repository(text)
+    const { status, err } = await run('node', 'replace', 'home', name, ...flags.split(' '))
+    expect([status, err, read()]).toEqual([1, expect.stringContaining(message), text])
+  })
+
+  test('asks for the endpoint if the successor of the only control plane is an existing host', async () => {
+    const { err } = await repository().run(
+      'node',
+      'replace',
+      'home',
+      'cp-1',
+      '--host',
+      '10.4.0.9',
+      '--host-key',
+      OTHER_KEY,
+    )
+    expect(err).toContain('Pass --endpoint')
+  })
+
+  test('splits a range whose fields are spelled in another case', async () => {
+    const { run, read } = repository(
+      SPEC.replace('id: 411.., address:', 'ID: 411.., Address:').replace('machines', 'Machines'),
+    )
+    await run('node', 'replace', 'home', 'w-1')
+    expect(machinesOf(read()).slice(1, 3)).toMatchObject([{ name: 'w-5' }, { vmid: 412, address: '10.4.0.22' }])
+  })
+})
+
 describe('discover', () => {
   const peer = (name: string, address: string, more = {}) => ({
     HostName: name.toUpperCase(),

@@ -58,7 +58,7 @@ export const configSet: CommandSpec<EditOptions> = {
   details: `${KEYS} The value is YAML, such as \`8\`, \`true\`, \`[a, b]\` or \`{ size: 20Gi }\`. Comments and layout are kept, but a line that grows too long becomes a block. Changing one machine of a range such as \`w-{1..3}\` gives it an entry of its own. The file is left unchanged if the result is invalid.`,
   run(call) {
     const [, key = '', value = ''] = call.args
-    return editCluster(call, ({ text }) => withSetting(text, key, value))
+    return editCluster(call, ({ text }) => ({ text: withSetting(text, key, value) }))
   },
 }
 

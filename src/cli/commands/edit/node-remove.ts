@@ -1,7 +1,7 @@
 import { removeMachine } from '../../../core/parser/edit/machine-ranges.ts'
-import { builtSpec } from '../../../core/spec/built-spec.ts'
 import type { CommandSpec } from '../../command.ts'
-import { EDIT_COMMAND, editCluster, type EditOptions } from '../../workspace/edit-cluster.ts'
+import { EDIT_COMMAND, type EditOptions } from '../../workspace/edit-cluster.ts'
+import { editMachines } from './edit-machines.ts'
 
 export const nodeRemove: CommandSpec<EditOptions> = {
   ...EDIT_COMMAND,
@@ -9,9 +9,5 @@ export const nodeRemove: CommandSpec<EditOptions> = {
   argumentText: ['Cluster name', 'Machine name'],
   details:
     'Changes only the cluster file. The machine is drained and removed when the change is applied, which needs the approval that the policy sets for destructive changes. A range such as `w-{1..5}` is shortened or split, and its other machines keep their ids and addresses.',
-  run: (call) =>
-    editCluster(call, ({ text, spec }) => {
-      if (spec !== undefined) builtSpec(spec)
-      return removeMachine(text, (call.args[1] ?? '').toLowerCase())
-    }),
+  run: (call) => editMachines(call, ({ text }) => ({ text: removeMachine(text, (call.args[1] ?? '').toLowerCase()) })),
 }

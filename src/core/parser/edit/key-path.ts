@@ -30,9 +30,21 @@ export function keySegments(key: string): readonly string[] {
   return segments[0] === 'spec' || segments[0] === 'metadata' ? segments : ['spec', ...segments]
 }
 
+/** A path of the schema's field names, as the file spells them. */
+export function writtenPath(data: unknown, [key, ...rest]: Path): Path {
+  if (key === undefined) return []
+  const written = typeof key === 'string' ? keyIn(data, key, [key]) : key
+  return [written, ...writtenPath(valueAt(data, written), rest)]
+}
+
+/** The value at a path of the schema's field names, however the file spells them. */
+export function writtenValue(data: unknown, ...path: Path): unknown {
+  return valueAt(data, ...writtenPath(data, path))
+}
+
 /** The names of a list's items, as written. */
 export function itemNames(list: readonly unknown[]): readonly string[] {
-  return list.map((item) => valueAt(item, 'name')).map((name) => (typeof name === 'string' ? name : ''))
+  return list.map((item) => writtenValue(item, 'name')).map((name) => (typeof name === 'string' ? name : ''))
 }
 
 /** A field as the file spells it. The user's own keys, such as those of Helm values, are case-sensitive. */

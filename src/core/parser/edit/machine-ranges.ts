@@ -2,15 +2,17 @@ import { Problem } from '../../base/problem.ts'
 import { valueAt } from '../../base/records.ts'
 import { providers } from '../../providers/index.ts'
 import { expandName, NAME_RANGE, nthAddress, nthId } from '../../spec/expansion.ts'
-import { itemNames } from './key-path.ts'
-import { flowText, parseYaml, repeatItem, setValue } from './splice.ts'
+import { fieldOf } from '../../spec/normalize/words.ts'
+import { itemNames, writtenPath } from './key-path.ts'
+import { flowText, parseYaml, removeKey, repeatItem, setValue } from './splice.ts'
 
 export const MACHINES = ['spec', 'machines'] as const
 
 /** Fields whose list has one value for each machine of a range, or is cycled through. */
-const PER_MACHINE: ReadonlySet<string> = new Set(
-  Object.values(providers).flatMap(({ spec }) => [...spec.perMachineFields, ...(spec.cycledFields ?? [])]),
-)
+const PER_MACHINE = Object.values(providers).flatMap(({ spec }) => [
+  ...spec.perMachineFields,
+  ...(spec.cycledFields ?? []),
+])
 
 /**
  * Removes a machine from a cluster file. A range such as `w-{1..5}` is shortened or split, and its other machines keep
@@ -29,9 +31,28 @@ export function separateMachine(text: string, name: string): string {
   return splitEntry(text, name, [name])
 }
 
+/**
+ * Changes fields of one machine, and removes those that are `undefined`. A machine of a range gets an entry of its own.
+ * @throws Problem `cli.machine`, `cli.edit`
+ */
+export function setMachineFields(text: string, name: string, fields: Readonly<Record<string, unknown>>): string {
+  let edited = separateMachine(text, name)
+  const data = parseYaml(edited)?.data
+  const entries = valueAt(data, ...writtenPath(data, MACHINES))
+  const index = itemNames(Array.isArray(entries) ? entries : []).findIndex((one) => one.toLowerCase() === name)
+  for (const [field, value] of Object.entries(fields)) {
+    const path = writtenPath(data, [...MACHINES, index, field])
+    if (value === undefined) edited = removeKey(edited, path)
+    else if (value !== valueAt(data, ...path)) edited = setValue(edited, path, flowText(value))
+  }
+  return edited
+}
+
 /** Replaces a machine's entry with up to three: the machines before it, those in `middle`, and those after it. */
 function splitEntry(text: string, name: string, middle: readonly string[]): string {
-  const entries = valueAt(parseYaml(text)?.data, ...MACHINES)
+  const data = parseYaml(text)?.data
+  const list = writtenPath(data, MACHINES)
+  const entries = valueAt(data, ...list)
   const written = itemNames(Array.isArray(entries) ? entries : [])
   const expanded = written.map((one) => expandName(one.toLowerCase()) ?? [])
   const index = expanded.findIndex((names) => names.includes(name))
@@ -45,14 +66,17 @@ function splitEntry(text: string, name: string, middle: readonly string[]): stri
     })
   const position = names.indexOf(name)
   const parts = [names.slice(0, position), middle, names.slice(position + 1)].filter((part) => part.length > 0)
-  let edited = parts.length === 1 ? text : repeatItem(text, MACHINES, index, parts.length)
+  let edited = parts.length === 1 ? text : repeatItem(text, list, index, parts.length)
   const entry = Object.entries(valueAt(entries, index) ?? {})
   for (const [offset, part] of parts.entries()) {
     const positions = part.map((one) => names.indexOf(one))
     for (const [field, value] of entry) {
-      const next = field === 'name' ? rangeName(written[index] ?? '', part) : narrow(field, value, positions)
+      const next =
+        fieldOf(field, ['name']) === 'name'
+          ? rangeName(written[index]?.toLowerCase() ?? '', part)
+          : narrow(field, value, positions)
       if (flowText(next) !== flowText(value))
-        edited = setValue(edited, [...MACHINES, index + offset, field], flowText(next))
+        edited = setValue(edited, [...list, index + offset, field], flowText(next))
     }
   }
   return edited
@@ -67,7 +91,7 @@ function rangeName(range: string, names: readonly string[]): string | undefined 
 
 /** A field's value for only the machines at these consecutive positions of its range. */
 export function narrow(field: string, value: unknown, positions: readonly number[]): unknown {
-  if (!PER_MACHINE.has(field)) return value
+  if (fieldOf(field, PER_MACHINE) === undefined) return value
   const [first = 0] = positions
   const single = positions.length === 1
   if (Array.isArray(value)) {

@@ -60,6 +60,25 @@ export function setValue(text: string, path: Path, written: string): string {
   return firstWithData(candidates, withValue(data, path, value), path)
 }
 
+/** Removes a key from its map, with the comment on its line. @throws Problem `cli.edit` */
+export function removeKey(text: string, path: Path): string {
+  const { root, data } = parsed(text)
+  if (valueAt(data, ...path) === undefined) return text
+  const [parent, name] = [path.slice(0, -1), path.at(-1)]
+  const { node: map } = descend(root, parent)
+  const pair = isMap(map) ? map.items.find(({ key }) => isScalar(key) && key.value === name) : undefined
+  if (!isNode(pair?.key) || !isNode(pair.value)) throw cannotEdit(path)
+  const [before, end] = [text.slice(0, spanOf(text, pair.key)[0]), spanOf(text, pair.value)[1]]
+  const [after, nextLines] = [text.slice(end), text.slice(endOfLine(text, end))]
+  const candidates =
+    isMap(map) && map.flow === true
+      ? [before.replace(/,\s*$/, '') + after, before + after.replace(/^\s*,\s*/, '')]
+      : // The first key of a list item shares its line with the dash.
+        [before.replace(/\r?\n *$/, '') + nextLines, before + nextLines.trimStart()]
+  const others = Object.entries(valueAt(data, ...parent) ?? {}).filter(([key]) => key !== name)
+  return firstWithData(candidates, withValue(data, parent, Object.fromEntries(others)), path)
+}
+
 /** Appends a map to the list at `path`, in the style of the list's last item. @throws Problem `cli.edit` */
 export function appendToList(text: string, path: Path, item: Readonly<Record<string, unknown>>): string {
   const { list, items, data } = listAt(text, path)
