@@ -14,6 +14,7 @@ import { importedFacts, recordedImport } from './imported-facts.ts'
 import { inheritedVmFacts } from './inherited-vms.ts'
 import { keystoreFacts, kubeFacts } from './kube-facts.ts'
 import { machineFacts, providerFacts, readInventories } from './provider-facts.ts'
+import { withVolumeUsage } from './volume-usage.ts'
 import { withPins } from '../host/host-names.ts'
 import { bucketAddress } from '../../src/core/model/runner-policy.ts'
 import { hasJoined } from '../../src/core/model/membership.ts'
@@ -53,7 +54,8 @@ export async function gatherFacts(
   }
   await lan.distribution.facts.refreshCredentials(lan)
   const pendingInventories = readInventories(spec, lan, before, onRefusal)
-  const pendingHosts = allHosts([...spec.machines, ...formerHosts(spec, before)], async (machine) => {
+  const inspected = [...spec.machines, ...formerHosts(spec, before)]
+  const pendingHosts = allHosts(inspected, async (machine) => {
     const host = await hostFacts(spec, machine, lan)
     if (host !== undefined || lan.keys.kubeconfig() !== undefined) return host
     const vm = (await pendingInventories).get(machine.kind)?.machineFacts(machine.name, undefined)?.vm
@@ -82,7 +84,14 @@ export async function gatherFacts(
     ...backupFacts(spec, lan),
     artifacts: lan.keys.artifacts(),
   }
-  return withFormerHosts(spec, before, withEarlierDumps({ ...now, ...lastSeen(spec, now, before) }, before), hosts)
+  const facts = withFormerHosts(
+    spec,
+    before,
+    withEarlierDumps({ ...now, ...lastSeen(spec, now, before) }, before),
+    hosts,
+  )
+  const reachable = inspected.filter(({ name }) => hosts.get(name)?.reachable === true)
+  return await withVolumeUsage({ spec, lan, reachable }, facts, before)
 }
 
 /** Dropped once every control plane is known to be gone, so that it is never taken for the cluster that replaces it. */

@@ -16,8 +16,9 @@ import { cniVersion } from '../cluster/cni-version.ts'
 import { budgetFacts } from './budget-facts.ts'
 import { dumpFacts } from './dump-facts.ts'
 import { engineStatus } from '../cluster/gitops/engine-status.ts'
-import { localVolumes, volumeFacts } from '../../src/core/volumes/facts.ts'
+import { localVolumes, volumeFacts, type VolumeState } from '../../src/core/volumes/facts.ts'
 import { readVolumeState } from '../cluster/volumes/state.ts'
+import { localPathFacts } from './local-path-facts.ts'
 import { FLANNEL, immutableSettings } from './immutable-settings.ts'
 
 /** Values that a kubelet reports are truncated, so that one bad node cannot invalidate the whole facts document. */
@@ -41,9 +42,11 @@ export async function kubeFacts(
   )
   const record = await readRecord(kube)
   const nodes = await kube.list('v1', 'Node')
+  const volumeState = await readVolumeState(kube, record)
   return {
     kubernetes: {
-      ...(await commonFacts(kube, record, nodes, controlPlanes)),
+      ...(await commonFacts(kube, record, nodes, { controlPlanes, volumeState })),
+      ...(await localPathFacts(kube, volumeState, nodes)),
       made: { ...(await immutableSettings(kube, nodes)), ...endpointOf(lan) },
       ...(await cniVersion(kube, lan.spec.network.cni.kind)),
       ...(await dumpFacts(kube, lan)),
@@ -60,10 +63,10 @@ export async function commonFacts(
   kube: KubeApi,
   record: ReadonlyMap<string, string>,
   nodes: readonly KubeObject[],
-  controlPlanes: ReadonlyMap<string, string> = new Map(),
+  known?: { readonly controlPlanes: ReadonlyMap<string, string>; readonly volumeState: VolumeState },
 ): Promise<KubernetesFacts> {
   const version = (await kube.version()).replace(/^v/, '').slice(0, MAX_VERSION)
-  const volumeState = await readVolumeState(kube, record)
+  const volumeState = known?.volumeState ?? (await readVolumeState(kube, record))
   const local = localVolumes(volumeState.volumes)
   const volumes = volumeFacts(volumeState, nodes)
   const components = Object.fromEntries(
@@ -80,7 +83,7 @@ export async function commonFacts(
         return [
           name,
           {
-            ...nodeFacts(node, controlPlanes.get(name)),
+            ...nodeFacts(node, known?.controlPlanes.get(name)),
             ...(nodeVolumes === undefined ? {} : { volumes: nodeVolumes }),
           },
         ]

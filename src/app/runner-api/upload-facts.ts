@@ -42,7 +42,7 @@ async function isRefreshPending(app: App, repo: RepoRef, cluster: string): Promi
 
 /**
  * Stores the newest facts of a cluster.
- * @returns True if anything but their timestamp, the free capacity and the health changed.
+ * @returns True if anything but their timestamp, the capacity, the usage and the health changed.
  */
 export async function storeFacts(app: App, repo: RepoRef, runner: string, facts: Facts): Promise<boolean> {
   const receivedAt = await app.store.now()
@@ -98,7 +98,9 @@ function withRedactedHealth(facts: Facts): Facts {
 }
 
 function contentDigest(facts: Facts): string {
-  return digest({ ...facts, takenAt: '', capacity: {}, health: {} })
+  // A plan is shown again once a volume has been measured, but not whenever its size changes.
+  const measured = Object.values(facts.volumeUsage ?? {}).map(({ volumes }) => Object.keys(volumes))
+  return digest({ ...facts, takenAt: '', capacity: {}, health: {}, volumeUsage: measured })
 }
 
 async function planWithNewFacts(app: App, repo: RepoRef, cluster: string): Promise<void> {

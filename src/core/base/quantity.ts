@@ -45,6 +45,14 @@ export function memoryMebibytes(text: string): number | undefined {
   return bytes === undefined ? undefined : Math.ceil(bytes / 1024 ** 2)
 }
 
+/** `210 MiB`, `1.5 GiB`, `38 GiB` */
+export function formatBytes(bytes: number): string {
+  const units = ['KiB', 'MiB', 'GiB', 'TiB']
+  const power = units.findLastIndex((_, at) => at === 0 || bytes >= 1024 ** (at + 1))
+  const amount = bytes / 1024 ** (power + 1)
+  return `${Number(amount.toFixed(amount < 10 ? 1 : 0))} ${units[power]}`
+}
+
 /** Converts a size to GiB, rounded up so that a disk is never smaller than requested. */
 export function gibibytes(text: string): number | undefined {
   const size = mebibytes(text)

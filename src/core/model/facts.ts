@@ -3,13 +3,14 @@ import type { Addon } from '../catalog/catalog.ts'
 import type { EngineName, Role, OsUpdatePolicy } from '../spec/cluster-spec.ts'
 import type { ClusterHealth } from './health.ts'
 import type { RequirementFacts } from './facts/host-requirements.ts'
+import type { LocalPathFacts, VolumeUsage } from './facts/local-path.ts'
 import type { ProxmoxOffer } from './facts/proxmox-offer.ts'
 import { type Membership, isInThisCluster } from './membership.ts'
 import type { Retention } from './retention.ts'
 
 /**
  * The observed state of one cluster, as last reported by a runner. It holds only allow-listed fields: no counters,
- * usage (except in `capacity` and `health`) or secrets. An absent field was either not inspected or not found; see
+ * usage (except in `capacity`, `volumeUsage` and `health`) or secrets. An absent field was either not inspected or not found; see
  * `facts/observations.ts`. `machines` has every machine of the spec that was inspected.
  */
 export interface Facts {
@@ -35,6 +36,8 @@ export interface Facts {
    * difference in them does not make the facts count as changed.
    */
   readonly capacity?: Readonly<Record<string, NodeCapacity>>
+  /** By machine. It can reject a plan, but never enters its digest. Absent if no volume can move. */
+  readonly volumeUsage?: Readonly<Record<string, VolumeUsage>>
   /** The storages, templates and bridges that exist, by connection. */
   readonly offers?: Readonly<Record<string, ProxmoxOffer>>
   /** For the dashboard and for warnings. No plan reads it, and a difference in it does not make the facts count as changed. */
@@ -441,6 +444,8 @@ export interface KubernetesFacts {
   readonly oidc?: { readonly stored: string; readonly interrupted?: true }
   /** Absent if retention is off and no volume is retained or at risk. */
   readonly volumes?: VolumeFacts
+  /** Absent if no node has local volumes, and in the facts of earlier releases and of imported clusters. */
+  readonly localPath?: LocalPathFacts
   /** Digest of each component that the runner applied, by name. */
   readonly components: Readonly<Record<string, string>>
 }

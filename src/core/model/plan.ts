@@ -1,5 +1,5 @@
 import { digest } from '../base/canonical.ts'
-import { type Impact, type PlannedStep, type Step, stepDefinition } from './step.ts'
+import { type Impact, type PlannedStep, type Step, stepDefinition, type StepId } from './step.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
 import type { Instant } from '../base/instant.ts'
 
@@ -30,6 +30,27 @@ export interface Destruction {
   readonly copies?: string
 }
 
+/** A local-path volume that the plan moves. Only its step enters the digest. */
+export interface VolumeMove {
+  /** The name of the PersistentVolume. */
+  readonly volume: string
+  readonly claim?: string
+  /** It is retained, and `claim` no longer exists. */
+  readonly released?: true
+  readonly from: string
+  readonly to: string
+  /** The same for all volumes whose pods wait for each other. Absent if no pod mounts it. */
+  readonly group?: string
+  /** The PodDisruptionBudgets that the move bypasses, because they can never allow an eviction. */
+  readonly budgets?: readonly string[]
+  /** Its used size. Absent if it is not measured. */
+  readonly bytes?: number
+}
+
+export function moveStepId({ volume }: Pick<VolumeMove, 'volume'>): StepId {
+  return `move-volume/${volume}`
+}
+
 export interface UnreachableHost {
   readonly machine: string
   readonly lastSeenAt?: Instant
@@ -50,6 +71,8 @@ export interface Plan {
   readonly steps: readonly PlannedStep[]
   readonly machines: readonly MachineImpact[]
   readonly destroys: readonly Destruction[]
+  /** Absent if there are none. */
+  readonly moves?: readonly VolumeMove[]
   /** Notes for reviewers: one sentence each, without final punctuation. Absent if there are none. */
   readonly notes?: readonly string[]
   /** The cluster was detached, so the plan is empty whatever the spec says. */

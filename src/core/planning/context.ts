@@ -1,7 +1,7 @@
 import { getOwn } from '../base/records.ts'
 import type { Blueprint } from '../model/blueprint.ts'
 import type { NodeFacts } from '../model/facts.ts'
-import type { Destruction } from '../model/plan.ts'
+import type { Destruction, VolumeMove } from '../model/plan.ts'
 import type { Step, StepFields } from '../model/step.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 import type { ClusterSpec, BuiltSpec, Kubernetes, Machine } from '../spec/cluster-spec.ts'
@@ -30,6 +30,8 @@ export interface PlanContext<K extends Kubernetes = Kubernetes> extends ClusterC
   readonly deferredRemovals: readonly string[]
   /** Nodes that were joined by hand and are not in the spec. Slipway leaves them alone. */
   readonly unmanagedNodes: readonly string[]
+  /** The local-path volumes that move, once they have been placed. */
+  readonly moves?: readonly VolumeMove[]
 }
 
 /**
@@ -78,6 +80,8 @@ export interface LeavingMachine {
   /** Set if the machine was reachable when it was last in a spec. */
   readonly target?: SshTarget
   readonly instance?: Instance
+  /** Its local-path volumes that do not move. */
+  readonly lostVolumes?: readonly Destruction[]
 }
 
 /** True if the machine is a node of the cluster and remains one. */

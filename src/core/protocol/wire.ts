@@ -4,6 +4,7 @@ import { IDENTITY_ACTIONS } from '../rotation/age-key.ts'
 import { RUNNER_ACTIONS } from '../rotation/deploy-key.ts'
 import { ReportedConfig } from '../model/runner-policy.ts'
 import { DRILL_FAILURES } from '../model/facts.ts'
+import { LocalPathFacts, VolumeUsage } from '../model/facts/local-path.ts'
 import { ClusterHealth } from '../model/health.ts'
 import { Preview, PREVIEW_LIMITS, PreviewResult } from '../model/previews/preview.ts'
 import type { Infer } from '../base/stored.ts'
@@ -434,6 +435,7 @@ const CurrentFacts = z.strictObject({
     )
     .optional(),
   health: ClusterHealth.optional(),
+  volumeUsage: z.record(z.string().max(63), VolumeUsage).optional(),
   capacity: z
     .record(
       z.string().max(300),
@@ -509,6 +511,7 @@ const CurrentFacts = z.strictObject({
       oidc: z.strictObject({ stored: z.string().max(20_000), interrupted: z.literal(true).optional() }).optional(),
       featureGates: z.strictObject({ stored: GateFlags, interrupted: z.literal(true).optional() }).optional(),
       volumes: VolumeFacts.optional(),
+      localPath: LocalPathFacts.optional(),
       blockingBudgets: z
         .array(z.strictObject({ name: z.string().max(320), nodes: z.array(z.string().max(253)).max(200) }))
         .max(50)

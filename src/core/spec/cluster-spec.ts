@@ -66,6 +66,8 @@ interface CommonSpec {
   readonly access?: Access
   /** Absent until the user decides. `retainDeleted` is a number of days such as `7d`, or `off`. */
   readonly storage?: { readonly retainDeleted: string; readonly exemptClasses: readonly string[] }
+  /** By machine that is no longer in the spec: the claims whose local-path volumes are lost instead of moved. */
+  readonly discardVolumes?: Readonly<Record<string, 'all' | readonly string[]>>
   /** Absent: the datastore is not backed up. */
   readonly backup?: Backup
   /** `backup.volumes` in the file. */

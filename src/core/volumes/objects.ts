@@ -66,6 +66,7 @@ export interface Volume extends Binding {
   readonly phase: string
   readonly reclaimPolicy: string
   readonly provisioned: boolean
+  readonly provisioner?: string | undefined
   readonly deleting: boolean
   readonly size: string
   readonly accessModes: readonly string[]
@@ -107,6 +108,7 @@ export function readVolume(object: KubeObject): Volume {
     phase: textAt(object, 'status', 'phase') ?? '',
     reclaimPolicy,
     provisioned: 'pv.kubernetes.io/provisioned-by' in annotations,
+    provisioner: annotations['pv.kubernetes.io/provisioned-by'],
     deleting: textAt(object, 'metadata', 'deletionTimestamp') !== undefined,
     size: textAt(object, 'spec', 'capacity', 'storage') ?? '',
     accessModes: listAt(object, 'spec', 'accessModes').map(String),
