@@ -106,5 +106,5 @@ export async function listVolumes(
 ): Promise<{ readonly facts: VolumeFacts | undefined; readonly released: readonly ReleasedVolume[] }> {
   const state = await readVolumeState(kube)
   const nodes = await kube.list('v1', 'Node')
-  return { facts: volumeFacts(state, nodes), released: releasedVolumes(state.volumes, nodes) }
+  return { facts: volumeFacts(state, nodes), released: releasedVolumes(state.volumes, nodes, state.claims) }
 }

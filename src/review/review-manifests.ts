@@ -26,6 +26,7 @@ import {
 } from './compare/target.ts'
 import { addWarnings } from './warnings/add-warnings.ts'
 import type { ReviewedCluster } from './warnings/model.ts'
+import { returningClaims } from './warnings/returning-claims.ts'
 
 /** A repository before and after a change. */
 export interface RepositoryChange {
@@ -91,9 +92,10 @@ export async function reviewManifests(
       losses,
       notes,
       ...(problems.length > 0 && { problems }),
-      ...(warnings.length > 0 && { warnings }),
     }
-    reviewed.push({ review, resolved, spec: managed?.spec })
+    const entry = { review, resolved, spec: managed?.spec, previousSpec: managed?.previousSpec }
+    const all = [...(await returningClaims(entry, change.loadFacts)), ...warnings]
+    reviewed.push({ ...entry, review: { ...review, ...(all.length > 0 && { warnings: all }) } })
   }
   return (await addWarnings(shared, reviewed, change.loadFacts)).filter(
     ({ losses, objects, notes, problems = [], warnings = [] }) =>
@@ -104,6 +106,7 @@ export async function reviewManifests(
 interface ManagedChanges extends ManifestChanges {
   readonly engine: EngineName
   readonly spec: ClusterSpec | undefined
+  readonly previousSpec: ClusterSpec | undefined
   /** The old target, if the apps directory moves. What remains there need not build. */
   readonly abandoned: SyncTarget | undefined
 }
@@ -129,7 +132,8 @@ async function compareManaged(
   const units = await context.before.read(now.spec ? removedUnitFiles(now.spec, context.before.files.keys()) : [])
   const components = { ...compareComponents(old.spec, now.spec, now.file, units), objects: [] }
   const abandoned = old.target.directory === now.target.directory ? undefined : old.target
-  return { ...combineChanges([resolved, components]), engine: old.target.engine, spec: now.spec, abandoned }
+  const specs = { spec: now.spec, previousSpec: old.spec }
+  return { ...combineChanges([resolved, components]), ...specs, engine: old.target.engine, abandoned }
 }
 
 function readExisting(repository: RepositoryFiles, paths: readonly string[]): Promise<ReadonlyMap<string, string>> {

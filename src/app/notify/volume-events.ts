@@ -9,6 +9,7 @@ import {
   sharedStorageWarning,
   stuckAt,
   stuckPurge,
+  successorWarning,
 } from '../../core/report/volumes.ts'
 import { after } from '../app.ts'
 import type { Event } from './events.ts'
@@ -66,8 +67,8 @@ function expiryEvents(cluster: string, volume: ReleasedVolume): readonly TimedEv
   if (state !== 'retained' || volume.shortLived || releasedAt === undefined || expiresAt === undefined) return []
   if (expiresAt === NEVER) return []
   const occurrence = `${name} ${expiresAt}`
-  if (sharedWith !== undefined) {
-    const { what, remedy } = sharedStorageWarning(volume)
+  if (sharedWith !== undefined || volume.succeeded) {
+    const { what, remedy } = sharedWith === undefined ? successorWarning(cluster, volume) : sharedStorageWarning(volume)
     return [{ event: { type: 'volume.purge-postponed', occurrence, title: `${cluster}: ${what}`, text: remedy } }]
   }
   const text = [

@@ -355,6 +355,8 @@ export interface ReleasedVolume extends LocalVolume {
   readonly shortLived?: true
   /** Another PersistentVolume that may name the same storage. It is not purged while that exists. */
   readonly sharedWith?: string
+  /** A new claim has the name of its former one, and none of its data. It is not purged while that exists. */
+  readonly succeeded?: true
   readonly purgeStartedAt?: Instant
   /** Its node is short of disk space. */
   readonly diskPressure?: true

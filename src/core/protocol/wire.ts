@@ -284,6 +284,7 @@ export const ReleasedVolumes = z
       expiresAt: InstantText.optional(),
       shortLived: z.literal(true).optional(),
       sharedWith: z.string().max(253).optional(),
+      succeeded: z.literal(true).optional(),
       purgeStartedAt: InstantText.optional(),
       diskPressure: z.literal(true).optional(),
     }),

@@ -23,13 +23,20 @@ export function describeProtection({ retention, protected: safe, unprotected }: 
 }
 
 /** What will happen to a released volume, for a table cell. */
-export function describeExpiry({ state, expiresAt, sharedWith }: ReleasedVolume, now: number): string {
+export function describeExpiry({ state, expiresAt, sharedWith, succeeded }: ReleasedVolume, now: number): string {
   if (state === 'purging') return 'being purged'
   if (state === 'restoring') return 'never: a restore is unfinished'
   if (expiresAt === NEVER) return 'never: kept for good'
   if (sharedWith !== undefined) return `not while ${sharedWith} exists`
+  if (succeeded) return 'not while a new claim has its name'
   if (expiresAt === undefined) return 'not set yet'
   return `${formatMinute(expiresAt)}${Date.parse(expiresAt) <= now ? ' (expired)' : ''}`
+}
+
+/** `retained until 2026-11-28 12:00 UTC` */
+export function describeKeeping({ expiresAt }: ReleasedVolume): string {
+  if (expiresAt === undefined) return 'retained, and has no expiry yet'
+  return expiresAt === NEVER ? 'kept for good' : `retained until ${formatMinute(expiresAt)}`
 }
 
 /** When a purge that is still running counts as stuck. */
@@ -52,6 +59,13 @@ export function sharedStorageWarning({ name, sharedWith }: ReleasedVolume): Warn
   }
 }
 
+export function successorWarning(cluster: string, volume: ReleasedVolume): Warning {
+  return {
+    what: `the claim ${volume.claim} was created again without its earlier data, so ${volume.name} is not purged`,
+    remedy: `To get the data back, run \`${restoreCommand(cluster, volume)}\` on the runner. If you do not need it, run \`slipway volumes purge ${cluster} ${volume.name}\`.`,
+  }
+}
+
 /** One warning for each node that is short of disk space and holds released volumes. */
 export function diskPressureWarnings(cluster: string, released: readonly ReleasedVolume[]): readonly Warning[] {
   const held = released.filter(({ state, diskPressure }) => state === 'retained' && diskPressure === true)
@@ -66,8 +80,8 @@ export function volumeWarnings(cluster: string, released: readonly ReleasedVolum
   const isPast = (time: Instant | undefined, byMs = 0): boolean => time !== undefined && Date.parse(time) + byMs <= now
   const shared = released.filter(({ sharedWith }) => sharedWith !== undefined)
   const overdue = released.filter(
-    ({ state, expiresAt, sharedWith }) =>
-      state === 'retained' && sharedWith === undefined && isPast(expiresAt, PURGE_STUCK_MS),
+    ({ state, expiresAt, sharedWith, succeeded }) =>
+      state === 'retained' && sharedWith === undefined && !succeeded && isPast(expiresAt, PURGE_STUCK_MS),
   )
   const notPurged: Warning = {
     what: `${count(overdue.length, 'expired volume')} still ${overdue.length === 1 ? 'takes' : 'take'} up space`,
@@ -77,6 +91,9 @@ export function volumeWarnings(cluster: string, released: readonly ReleasedVolum
   return [
     ...released.filter((volume) => isPast(stuckAt(volume))).map(stuckPurge),
     ...shared.map(sharedStorageWarning),
+    ...released
+      .filter(({ succeeded, expiresAt }) => succeeded === true && expiresAt !== NEVER)
+      .map((volume) => successorWarning(cluster, volume)),
     ...diskPressureWarnings(cluster, released),
     ...(overdue.length === 0 ? [] : [notPurged]),
   ]

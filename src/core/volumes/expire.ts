@@ -43,7 +43,8 @@ export function expire(volume: Volume, context: ExpiryContext): Expiry | undefin
     // If the user set `Delete` by hand, record the time, so that a purge that hangs is reported too.
     return mark.purgeStartedAt === undefined ? { kind: 'purged-by-hand', mark } : undefined
   }
-  const isShared = sharing !== undefined
+  // Both hold the purge back, and the period starts again when they end.
+  const isShared = sharing !== undefined || hasSuccessor(volume, context)
   const stamped = isStampValid(volume, mark, isShared, context) ? mark : stamp(volume, mark, claimRef.uid, context)
   const promised = getOwn(context.history, volume.name)
   const extended = notBefore(extend(stamped, context.days, promised?.keepUntil), promised?.expiresAt)
@@ -54,6 +55,18 @@ export function expire(volume: Volume, context: ExpiryContext): Expiry | undefin
   if (stamped !== mark || canonical(next) !== canonical(mark)) return { kind: 'stamp', mark: next }
   const isDue = !isShared && hasExpired(volume, mark, context) && whyNotPurgeable(volume, context) === undefined
   return isDue ? { kind: 'due', mark } : undefined
+}
+
+/**
+ * True if a new claim has the name of the volume's former one, as after a revert, so that its app runs without the data.
+ * A claim on an older volume was restored, and backup tools reuse the names of their short-lived claims.
+ */
+export function hasSuccessor(volume: Volume, { volumes, claims }: Pick<ExpiryContext, 'volumes' | 'claims'>): boolean {
+  const { claimRef, mark, createdAt } = volume
+  const claim = claims.find(({ namespace, name }) => namespace === claimRef?.namespace && name === claimRef.name)
+  if (claim === undefined || claim.uid === claimRef?.uid || mark?.released?.shortLived === true) return false
+  if (claim.volumeName === volume.name) return false
+  return !volumes.some((other) => other.name === claim.volumeName && other.createdAt < createdAt)
 }
 
 /** The mark with a period of at least `days`, and an expiry no earlier than `until`. Nothing ever moves earlier. */

@@ -2,6 +2,7 @@ import { byCodeUnit } from '../base/order.ts'
 import type { KubeObject } from '../model/component.ts'
 import { conditionOf } from '../model/conditions.ts'
 import type { LocalVolume, ReleasedVolume, VolumeFacts } from '../model/facts.ts'
+import { hasSuccessor } from './expire.ts'
 import { type Claim, claimOf, claimPath, isReleased, type Volume } from './objects.ts'
 import { isAtRisk } from './protect.ts'
 import { sharedStorage } from './storage.ts'
@@ -34,13 +35,17 @@ export function volumeFacts(state: VolumeState, nodes: readonly KubeObject[]): V
     ...(retention && { retention }),
     protected: marked.filter(({ phase, reclaimPolicy }) => phase === 'Bound' && reclaimPolicy === 'Retain').length,
     unprotected,
-    released: releasedVolumes(volumes, nodes).slice(0, MAX_RELEASED),
+    released: releasedVolumes(volumes, nodes, claims).slice(0, MAX_RELEASED),
     retainedByNode: Object.fromEntries(localVolumes(retained)),
   }
 }
 
 /** The volumes that Slipway keeps without a claim: short-lived ones last, and otherwise by expiry. */
-export function releasedVolumes(volumes: readonly Volume[], nodes: readonly KubeObject[]): readonly ReleasedVolume[] {
+export function releasedVolumes(
+  volumes: readonly Volume[],
+  nodes: readonly KubeObject[],
+  claims: readonly Claim[] = [],
+): readonly ReleasedVolume[] {
   const full = nodes.filter((node) => conditionOf(node, 'DiskPressure')?.status === 'True')
   const order = ({ shortLived, expiresAt, name }: ReleasedVolume): string =>
     `${shortLived ? 1 : 0} ${expiresAt} ${name}`
@@ -62,6 +67,7 @@ export function releasedVolumes(volumes: readonly Volume[], nodes: readonly Kube
           ...(stamp && { releasedAt: stamp.since, expiresAt: stamp.expiresAt }),
           ...(stamp?.shortLived && { shortLived: true }),
           ...(sharedWith !== undefined && { sharedWith }),
+          ...(state === 'retained' && hasSuccessor(volume, { volumes, claims }) && { succeeded: true }),
           ...(state === 'purging' && mark.purgeStartedAt !== undefined && { purgeStartedAt: mark.purgeStartedAt }),
           ...(full.some(({ metadata }) => metadata.name === node) && { diskPressure: true }),
         },

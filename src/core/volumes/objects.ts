@@ -29,7 +29,7 @@ const Mark = z.object({
       shortLived: z.literal(true).optional(),
       /** The cluster's epoch when the period started. */
       epoch: z.string().optional(),
-      /** Another volume has named the same storage. The period starts again when none does. */
+      /** Another volume has named the same storage, or a new claim has had its name. The period starts again after that. */
       shared: z.literal(true).optional(),
     })
     .optional(),

@@ -60,6 +60,11 @@ function chartLoss(
   return detail === undefined ? [] : [possibleLoss({ ...release, detail }, [detail, now?.chart, now?.namespace])]
 }
 
+/** The releases of a spec's components and `charts` entries. */
+export function componentChartUses(spec: ClusterSpec): readonly ChartUse[] {
+  return componentsOf(spec).flatMap((one) => chartUse(one, Object.hasOwn(spec.charts ?? {}, one.name)) ?? [])
+}
+
 function chartUse({ name, namespace, source, stateful }: Component, isUsers: boolean): ChartUse | undefined {
   if (source.from !== 'chart') return undefined
   return {

@@ -21,6 +21,7 @@ export interface ReviewedCluster {
   readonly resolved: readonly ResolvedChange[]
   /** The valid spec after the change, if Slipway installed the engine. */
   readonly spec: ClusterSpec | undefined
+  readonly previousSpec: ClusterSpec | undefined
 }
 
 /** A change with the objects that it touches, so that a warning need not inspect the others. */

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { DAY_MS } from '../../../src/core/base/duration.ts'
 import { expire, type ExpiryContext, whyNotPurgeable } from '../../../src/core/volumes/expire.ts'
+import { releasedVolumes } from '../../../src/core/volumes/facts.ts'
 import { type Claim, type Mark, type Volume, volumePatch } from '../../../src/core/volumes/objects.ts'
 import { isAtRisk, protect, VERIFY_NAMESPACE, weaken } from '../../../src/core/volumes/protect.ts'
 import { nextRestoreAction, type RestoreState } from '../../../src/core/volumes/restore.ts'
@@ -57,7 +58,40 @@ describe('expiry', () => {
   const stamped = (mark: Mark) => ({ kind: 'stamp', mark })
 
   test('an unrelated claim does not delay a purge', () => {
-    expect(expire(RELEASED, on(7, { claims: [{ ...CLAIM, uid: 'c2', volumeName: 'pv-2' }] }))?.kind).toBe('due')
+    expect(
+      expire(RELEASED, on(7, { claims: [{ ...CLAIM, name: 'other', uid: 'c2', volumeName: 'pv-2' }] }))?.kind,
+    ).toBe('due')
+  })
+
+  describe('with a new claim of the same name', () => {
+    const claims = [{ ...CLAIM, uid: 'c2', volumeName: 'pv-2' }]
+    const second = (createdAt: number): Volume => ({
+      ...BOUND,
+      name: 'pv-2',
+      createdAt,
+      storage: readStorage('pv-2', { hostPath: { path: '/data/pv-2' } }),
+    })
+    const mark: Mark = { days: 7, released: { ...period(0, 7), shared: true } }
+
+    test.each([
+      ['on an empty volume', { claims, volumes: [RELEASED, second(day(1))] }],
+      ['that is pending', { claims: [{ ...CLAIM, uid: 'c2', volumeName: undefined }], volumes: [RELEASED] }],
+    ])('a claim %s holds the purge back, and is reported', (_, state) => {
+      expect(expire(RELEASED, on(99, state))).toEqual(stamped(mark))
+      expect(expire({ ...RELEASED, mark }, on(99, state))).toBeUndefined()
+      expect(releasedVolumes(state.volumes, [], state.claims)).toMatchObject([{ name: 'pv-1', succeeded: true }])
+      expect(whyNotPurgeable(RELEASED, state)).toBeUndefined()
+    })
+
+    test('the period starts again when that claim is deleted', () => {
+      expect(expire({ ...RELEASED, mark }, on(99))).toEqual(stamped({ days: 7, released: period(99, 106) }))
+    })
+
+    test('the volume that a restore has displaced expires, and so does a short-lived one', () => {
+      expect(expire(RELEASED, on(7, { claims, volumes: [second(day(-60))] }))?.kind).toBe('due')
+      const brief: Mark = { days: 7, released: { ...period(0, 1), shortLived: true } }
+      expect(expire({ ...RELEASED, mark: brief }, on(7, { claims, volumes: [second(day(1))] }))?.kind).toBe('due')
+    })
   })
 
   test.each<[string, Partial<Volume>, readonly Claim[]]>([

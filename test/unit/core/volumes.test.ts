@@ -119,6 +119,16 @@ describe('reports', () => {
     expect(types({ shortLived: true }, reminderAt)).toEqual([])
   })
 
+  test('a claim that came back without its data is announced with the restore, and not as expiring', () => {
+    const [held, late] = [{ ...volume, succeeded: true } as const, '2026-12-24T12:00:00.000Z']
+    expect(volumeEvents('home', [held], late).due).toMatchObject([
+      { type: 'volume.purge-postponed', text: expect.stringContaining('slipway volumes restore home pvc-1') },
+    ])
+    const text = volumesText('home', { ...NONE, released: [held] }, Date.parse(late))
+    expect(text).toContain('created again without its earlier data')
+    expect(text).not.toContain('expired')
+  })
+
   test('a purge that hangs and a full disk are announced', () => {
     const purging = { state: 'purging', purgeStartedAt: now } as const
     expect(types(purging, now)).toEqual([])

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type Facts, noFacts } from '../../../src/core/model/facts.ts'
+import { type Facts, noFacts, type ReleasedVolume } from '../../../src/core/model/facts.ts'
 import type { Inventory } from '../../../src/core/model/health.ts'
 import { reviewManifests } from '../../../src/review/review-manifests.ts'
 import type { EngineName } from '../../../src/core/spec/cluster-spec.ts'
@@ -316,4 +316,58 @@ test('a file that becomes invalid is reported without removals, and fails the ch
       problems: [{ code: 'manifests.unbuildable', file: NEW, line: 1 }],
     },
   ])
+})
+
+describe('a claim that comes back while its volume is retained', () => {
+  const SHOP = 'namespace: shop'
+  const retained = (path: string, change: Partial<ReleasedVolume> = {}): Facts => {
+    const expiresAt = '2026-11-28T12:00:00.000Z'
+    const volume = { name: 'pvc-1', state: 'retained', storageClass: '', claim: path, expiresAt, ...change } as const
+    const volumes = { protected: 0, unprotected: 0, released: [volume], retainedByNode: {} }
+    return { ...noFacts('home'), kubernetes: { version: '1.36.3', nodes: {}, components: {}, volumes } }
+  }
+  const warned = async (files: Files, edits: Edits, facts: Facts) =>
+    (await review(files, edits, facts)).warnings.filter(({ code }) => code === 'manifests.starts-empty')
+  const persistence = (enabled: boolean): string => release('shop', `values: { persistence: { enabled: ${enabled} } }`)
+
+  test.each(ENGINES)('gets the expiry and the restore command with %s', async (engine) => {
+    expect(await warned(built(engine), { [NEW]: claim('data', SHOP) }, retained('shop/data'))).toMatchObject([
+      {
+        file: NEW,
+        what: expect.stringMatching(/start empty.*2026-11-28 12:00/),
+        remedy: expect.stringContaining('slipway volumes restore home pvc-1'),
+      },
+    ])
+  })
+
+  test.each([
+    [
+      'shop/data-db-0',
+      object('apps/v1 StatefulSet', 'db', '{ volumeClaimTemplates: [{ metadata: { name: data } }] }', SHOP),
+    ],
+    ['shop/db-1', object('postgresql.cnpg.io/v1 Cluster', 'db', '{}', SHOP)],
+    ['shop/data-db-postgresql-0', release('shop')],
+  ])('is recognized as %s of what creates it', async (path, text) => {
+    expect(await warned(built(), { [NEW]: text }, retained(path))).toHaveLength(1)
+    expect(await warned(built(), { [NEW]: text }, retained('shop/dbx'))).toEqual([])
+    expect(await warned(built(), { [NEW]: text }, retained(path.replace('shop', 'blog')))).toEqual([])
+  })
+
+  test('is recognized in values that turn it on again, and in no other edit', async () => {
+    const files = { ...built(), [NEW]: persistence(false) }
+    expect(await warned(files, { [NEW]: persistence(true) }, retained('shop/db'))).toHaveLength(1)
+    expect(await warned(files, { [OTHER]: deployment('api') }, retained('shop/db'))).toEqual([])
+  })
+
+  test('is recognized in an entry of `charts`', async () => {
+    const spec = 'clusters/home/cluster.yaml'
+    const entry =
+      '  charts:\n    db: { repository: https://charts.example.org, chart: db, version: 1.0.0, namespace: shop }\n'
+    expect(await warned(built(), { [spec]: `${built()[spec]}${entry}` }, retained('shop/db'))).toHaveLength(1)
+  })
+
+  test('is no mistake during its restore', async () => {
+    const facts = retained('shop/data', { state: 'restoring' })
+    expect(await warned(built(), { [NEW]: claim('data', SHOP) }, facts)).toEqual([])
+  })
 })

@@ -9,7 +9,7 @@ export const volumesList: CommandSpec<Readonly<Record<string, never>>> = {
   details:
     'Shows the former claim, size, node and expiry of each volume, and counts the bound volumes that are not protected. See [Restore a deleted volume](../how-to/restore-a-volume.md). Changes nothing.',
   output:
-    "{ cluster: string, retention?: { days: number, exemptClasses: string[] }, protected: number, unprotected: number, released: { name, state: 'retained' | 'restoring' | 'purging', claim?, size, storageClass, node?, releasedAt?, expiresAt?, shortLived?: true, sharedWith?, purgeStartedAt?, diskPressure?: true }[] }",
+    "{ cluster: string, retention?: { days: number, exemptClasses: string[] }, protected: number, unprotected: number, released: { name, state: 'retained' | 'restoring' | 'purging', claim?, size, storageClass, node?, releasedAt?, expiresAt?, shortLived?: true, sharedWith?, succeeded?: true, purgeStartedAt?, diskPressure?: true }[] }",
   exits: { 0: 'the volumes were listed', 1: 'error' },
   run: (call) =>
     withNamedCluster(call, async (lan) => {
