@@ -10,7 +10,7 @@ import type { Derived } from '../repository/derive-cluster.ts'
 import { isDetached } from '../state/detached.ts'
 
 /** What a comment says about a cluster besides its plan. */
-export type SpecReport = Pick<ClusterPlanReport, 'components' | 'existing' | 'outline' | 'plaintextValues'>
+export type SpecReport = Pick<ClusterPlanReport, 'components' | 'existing' | 'outline' | 'rebuilds' | 'plaintextValues'>
 
 /** @param previous - The cluster at the merge base, if the pull request changes an existing spec. */
 export function specReport(
@@ -30,6 +30,7 @@ export function specReport(
   const builds = plan?.steps.some((step) => stepDefinition(kindOf(step))?.role === 'init') === true
   return {
     ...(isNew && builds && spec.imported === undefined && { outline: spec }),
+    ...(builds && previous?.spec?.lifecycle === 'destroy' && { rebuilds: true }),
     ...(changes && { components: changes }),
     ...(!isNew && { existing: specChanges(previous?.spec, spec) }),
     ...warnings,

@@ -2,6 +2,7 @@ import type { ProblemFields } from '../base/problem.ts'
 import { baseName } from '../base/paths.ts'
 import { getOwn } from '../base/records.ts'
 import type { Facts } from '../model/facts.ts'
+import { wasCreated } from '../model/facts/observations.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
 
 /** What planning one version of a cluster file gave. */
@@ -32,6 +33,14 @@ export function irreversibleChanges({ cluster, facts, current, reverted }: Rever
       irreversible(
         `it added the cluster \`${cluster}\`, and deleting a cluster file removes no cluster`,
         'To remove the cluster, set `lifecycle: destroy` in its spec.',
+      ),
+    ]
+  const isRevived = current?.spec?.lifecycle === 'destroy' && reverted.spec?.lifecycle === 'keep'
+  if (isRevived && reverted.spec?.imported === undefined && facts !== undefined && !wasCreated(facts))
+    return [
+      irreversible(
+        `the cluster \`${cluster}\` was destroyed, and a revert would build an empty cluster`,
+        `To get it back, set \`lifecycle: keep\` on a branch and run \`slipway backup restore ${cluster}\` there. For an empty cluster, merge that branch instead.`,
       ),
     ]
   const lost = facts && reverted.spec ? destroyedMachines(current?.spec, reverted.spec, facts) : []

@@ -37,6 +37,7 @@ import {
   componentSection,
   maintenanceSection,
   outlineSection,
+  rebuildSection,
   type SpecChanges,
   specPhrases,
   specSection,
@@ -84,6 +85,8 @@ export interface ClusterPlanReport {
   readonly existing?: SpecChanges
   /** Set if the plan builds a cluster that the default branch does not have. */
   readonly outline?: ClusterOutline
+  /** Set if the plan builds a cluster that the default branch has as destroyed. */
+  readonly rebuilds?: true
   /** Sentences in Markdown about the repository's first policy and recipients. */
   readonly notes?: readonly string[]
   readonly bundleConflict?: BundleConflict | undefined
@@ -231,6 +234,7 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
   return [
     title,
     ...destroys(plan),
+    input.rebuilds ? rebuildSection(cluster) : '',
     rootSection(input.rootChanges ?? []),
     input.newHosts ? inspectionSection(input.newHosts) : '',
     ...(input.denied ?? []).map(denialSection),

@@ -157,6 +157,11 @@ export function specSection({ destroys, machines: { removes, adds, changes } }: 
   ].join('\n\n')
 }
 
+/** For a pull request that takes back `lifecycle: destroy` after the cluster was destroyed. */
+export function rebuildSection(cluster: string): string {
+  return `**${inlineCode(cluster)} was destroyed, so this builds an empty cluster.** To get the old one back, restore a backup from this branch before you merge: ${inlineCode(`slipway backup restore ${cluster}`)}. A backup of the cluster does not hold the data of its volumes.`
+}
+
 /** The settings of a new cluster that are hard to change once it is built. */
 export type ClusterOutline = Pick<BuiltSpec, 'kubernetes' | 'machines' | 'endpoint' | 'network'>
 

@@ -175,6 +175,24 @@ test('undoes the removal of a VM only while the VM exists', async () => {
   expect(await revert(h, number)).toContain('Opened #3')
 })
 
+test('names the restore when a destroy is undone after it has run', async () => {
+  const h = await harness()
+  const runner = await enrolled(h)
+  await merged(h)
+  const { takenAt } = await finishRun(h, runner)
+  const number = await merge(h, { [SPEC]: homeSpec().replace(/^spec:\n/m, 'spec:\n  lifecycle: destroy\n') })
+  const undo = async (branch: string): Promise<string> => {
+    h.forge.push(branch, { [SPEC]: homeSpec() })
+    const pull = h.forge.open(branch)
+    await h.hint({ kind: 'pull-changed', number: pull })
+    return h.forge.comments.get(`${pull}/plan`) ?? ''
+  }
+  expect(await undo('early')).not.toContain('empty cluster')
+  await runner.facts(emptyFacts('home', 'closet', takenAt))
+  expect(await undo('late')).toMatch(/builds an empty cluster.*`slipway backup restore home`/)
+  expect(await revert(h, number)).toMatch(/would build an empty cluster.*slipway backup restore home/s)
+})
+
 test('renders the bundle again where reverting it would conflict', async () => {
   const h = await harness()
   await merged(h)
