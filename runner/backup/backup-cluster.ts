@@ -1,6 +1,7 @@
 import { ownerMark } from '../../src/core/model/owner-mark.ts'
 import { Problem } from '../../src/core/base/problem.ts'
 import { targetOf } from '../host/ssh-target.ts'
+import { allControlPlanes } from '../lan/control-planes.ts'
 import type { Lan } from '../lan/lan.ts'
 import type { BackupRecord } from '../state/backup-record.ts'
 import { takeBackup } from './take-backup.ts'
@@ -23,9 +24,8 @@ export async function backupCluster(lan: Lan, reason: string, signal?: AbortSign
       retry: 'never',
     })
   const { recipients, keep } = spec.backup.etcd
-  const controlPlanes = spec.machines.filter(({ role }) => role === 'control-plane')
   let lastError: Problem | undefined
-  for (const machine of controlPlanes) {
+  for (const machine of allControlPlanes(lan)) {
     try {
       const mark = ownerMark(spec, machine.name)
       return await takeBackup(lan, { target: targetOf(machine, lan), mark, recipients, keep, reason }, signal)

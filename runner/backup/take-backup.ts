@@ -4,6 +4,7 @@ import type { SshTarget } from '../../src/core/model/steps/host.ts'
 import { encryptStream } from '../../src/secrets/age.ts'
 import { targetOf } from '../host/ssh-target.ts'
 import { caCertHash } from '../cluster/ca-certificate.ts'
+import { allControlPlanes } from '../lan/control-planes.ts'
 import type { Lan } from '../lan/lan.ts'
 import { archiveEntries, fileDigests } from './archive.ts'
 import { MAX_SNAPSHOT_BYTES, mebibytes } from '../state/backup-directory.ts'
@@ -97,9 +98,7 @@ export async function takeBackup(
       reason,
       node: target.machine,
       address: target.address,
-      controlPlanes: lan.spec.machines
-        .filter(({ role }) => role === 'control-plane')
-        .map((machine) => targetOf(machine, lan)),
+      controlPlanes: allControlPlanes(lan).map((machine) => targetOf(machine, lan)),
       kubernetesVersion,
       distribution: source.distribution,
       datastore: source.datastore,

@@ -50,6 +50,12 @@ export async function markLeaving(name: string, lan: ClusterLan): Promise<void> 
   await kube.patch(ref, { metadata: { annotations: { [LEAVING_ANNOTATION]: 'etcd' } } })
 }
 
+/** Undoes {@link markLeaving} for a control plane that serves again. */
+export async function unmarkLeaving(name: string, lan: ClusterLan): Promise<void> {
+  const annotations = { [LEAVING_ANNOTATION]: null }
+  await (await lan.kube()).patch({ apiVersion: 'v1', kind: 'Node', name }, { metadata: { annotations } })
+}
+
 /** True if the node's etcd member was removed or is about to be. */
 export function isLeaving({ metadata }: KubeObject): boolean {
   const annotations = metadata.annotations ?? {}

@@ -1,4 +1,5 @@
 import { Problem } from '../../src/core/base/problem.ts'
+import type { Machine } from '../../src/core/spec/cluster-spec.ts'
 import type { ActionContext } from '../executor/action.ts'
 import type { Lan } from '../lan/lan.ts'
 import { pending, waitFor } from '../clients/wait-for.ts'
@@ -11,7 +12,12 @@ export const QUORUM_TIMEOUT_MS = 2 * 60_000
 
 /** The LAN without these machines, so that no query waits for one that is off. */
 export function withoutMachines(lan: Lan, names: readonly string[]): Lan {
-  return { ...lan, spec: { ...lan.spec, machines: lan.spec.machines.filter(({ name }) => !names.includes(name)) } }
+  const isOn = ({ name }: Machine): boolean => !names.includes(name)
+  return {
+    ...lan,
+    spec: { ...lan.spec, machines: lan.spec.machines.filter(isOn) },
+    leavingControlPlanes: () => lan.leavingControlPlanes?.().filter(isOn) ?? [],
+  }
 }
 
 /** How to query a cluster's etcd, and what to report if it stays unhealthy. */

@@ -1,3 +1,5 @@
+import { getOwn } from '../../src/core/base/records.ts'
+import { clusterOr } from '../../src/core/model/facts/observations.ts'
 import { type Facts, type HostFacts, isOfCluster, type MachineFacts } from '../../src/core/model/facts.ts'
 import type { ClusterSpec, ExistingHost } from '../../src/core/spec/cluster-spec.ts'
 
@@ -10,6 +12,14 @@ export function formerHosts(spec: Desired, before: Facts | undefined): readonly 
     const { login, hostKey } = host
     return [{ kind: 'host', name, role: 'worker', ...login, hostKey, labels: {}, taints: [], optional: false }]
   })
+}
+
+/** The {@link formerHosts} that were control planes when the API last responded. */
+export function formerControlPlanes(spec: Desired, before: Facts | undefined): readonly ExistingHost[] {
+  const nodes = (before && clusterOr(before, 'last-seen'))?.nodes ?? {}
+  return formerHosts(spec, before)
+    .filter(({ name }) => getOwn(nodes, name)?.role === 'control-plane')
+    .map((host) => ({ ...host, role: 'control-plane' }))
 }
 
 /**

@@ -18,7 +18,7 @@ import { withVolumeUsage } from './volume-usage.ts'
 import { withPins } from '../host/host-names.ts'
 import { bucketAddress } from '../../src/core/model/runner-policy.ts'
 import { hasJoined } from '../../src/core/model/membership.ts'
-import { apiOutage, hostOutage, observeHost } from '../../src/core/model/facts/observations.ts'
+import { apiOutage, clusterOr, hostOutage, observeHost } from '../../src/core/model/facts/observations.ts'
 import { mayBeInCluster } from '../../src/core/planning/context.ts'
 import { providerOf } from '../../src/core/providers/index.ts'
 
@@ -101,7 +101,11 @@ function lastSeen(spec: ClusterSpec, now: Facts, before: Facts | undefined): Pic
     const host = observeHost(now, machine.name)
     return mayBeInCluster(now, { machine, presence: providerOf(machine).presence(now, machine), host })
   }
-  if (!spec.machines.some((machine) => machine.role === 'control-plane' && mayRemain(machine))) return {}
+  const controlPlanes = spec.machines.filter(({ role }) => role === 'control-plane')
+  const nodes = clusterOr(before, 'last-seen')?.nodes ?? {}
+  // Control planes that were never nodes say nothing about those that they are about to replace.
+  const areSuccessors = !controlPlanes.some(({ name }) => Object.hasOwn(nodes, name))
+  if (!areSuccessors && !controlPlanes.some(mayRemain)) return {}
   const { takenAt: at, kubernetes, gitops } = before
   if (kubernetes === undefined) return before.lastSeen === undefined ? {} : { lastSeen: before.lastSeen }
   const sizes = Object.entries(before.machines).flatMap(([name, { vm }]) =>

@@ -37,6 +37,8 @@ export const EXIT = {
 
   /** A restore found a control plane, and the user has not agreed to overwrite it. */
   RESTORE_OCCUPIED: 92,
+  /** The API endpoint did not respond without a control plane, which therefore serves it again. */
+  ENDPOINT_UNSERVED: 97,
   /** No etcd container runs on the host. */
   NO_ETCD: 94,
   /** The node's certificates and configuration files are too large for a backup. */

@@ -34,6 +34,8 @@ export interface Lan extends CommonLan {
   /** The provider of each kind of machine. */
   readonly providers: Readonly<Record<Machine['kind'], Provider<Lan>>>
   readonly remote: Remote
+  /** Control planes that are no longer in the spec but were nodes in the latest facts. See `allControlPlanes`. */
+  readonly leavingControlPlanes?: () => readonly Machine[]
   /**
    * The API client for a provider's connection in `runner.yaml`. It is opened on first use and closed with the LAN.
    * @throws Problem `runner.no-connection`

@@ -22,6 +22,7 @@ import { drainNode } from '../cluster/drain-node.ts'
 import { labelNode } from '../cluster/label-node.ts'
 import { forgetImport, recordImport } from '../cluster/imported/record-import.ts'
 import { removeNode } from '../cluster/remove-node.ts'
+import { admitControlPlane } from '../cluster/admit-control-plane.ts'
 import { uncordonNode } from '../cluster/uncordon-node.ts'
 import { providerActions } from '../providers/index.ts'
 import { setVolumeRetention } from '../cluster/volumes/set-retention.ts'
@@ -41,6 +42,7 @@ export const actions: Actions<ClusterLan> = {
     ...distributionActions,
     'uncordon-node': uncordonNode,
     'drain-node': drainNode,
+    'admit-control-plane': admitControlPlane,
     'remove-node': removeNode,
     'label-node': labelNode,
     'await-mig': awaitMig,

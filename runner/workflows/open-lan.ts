@@ -24,6 +24,7 @@ import { readTailnetKey } from '../clients/tailnet-key.ts'
 import { withHostAddresses } from '../../src/core/planner/hosts/names.ts'
 import { allowedHost } from '../../src/core/model/runner-policy.ts'
 import { type NameResolution, resolveHostNames } from '../host/host-names.ts'
+import { formerControlPlanes } from '../facts/former-hosts.ts'
 import { factsArchive } from '../state/facts-archive.ts'
 import { distributionOf } from '../distributions/index.ts'
 import { providersByKind } from '../providers/index.ts'
@@ -165,6 +166,7 @@ export async function openClients(
     distribution: distributionOf(spec),
     providers: providersByKind,
     remote,
+    leavingControlPlanes: () => formerControlPlanes(spec, factsArchive(keys).last(repository, spec.name)),
     providerClient<Client>(connector: Connector<Client>, name: string) {
       const key = `${connector.kind}/${name}`
       const connection = config.connections[name]

@@ -34,6 +34,8 @@ export const TEST_OF_STEP: { readonly [K in StepKind]: string } = {
   'resize-vm': 'test/integration/e2e/machines.test.ts',
   'drain-node': 'test/integration/e2e/machines.test.ts',
   'remove-node': 'test/integration/e2e/machines.test.ts',
+  'admit-control-plane': 'test/integration/runner/distributions/kubeadm/replace-control-plane.test.ts',
+  'demote-control-plane': 'test/integration/runner/distributions/kubeadm/replace-control-plane.test.ts',
   'destroy-vm': 'test/integration/e2e/machines.test.ts',
   'upgrade-node': 'test/integration/e2e/upgrade.test.ts',
   'uncordon-node': 'test/integration/e2e/upgrade.test.ts',

@@ -32,6 +32,9 @@ export function revalidatePlan(
   if (unusable !== undefined) return { refusal: new Problem(unusable) }
   if (resolved !== spec) return { refusal: addressesResolved(spec.name) }
   if (resolveVersions(spec, observed) !== spec) return { refusal: versionsChanged(spec.name) }
+  const replaces = plan.steps.some(({ step }) => ['admit-control-plane', 'demote-control-plane'].includes(step.kind))
+  if (replaces && apiOutage(observed) !== undefined)
+    return { refusal: outageChanged(`the API of ${spec.name} is unreachable, so its control plane cannot be replaced`) }
   // A run may itself have stopped the API before it was interrupted, so it is compared with more than the repairs.
   const { lastSeen: _, ...current } = observed
   const fresh = planCluster(spec, blueprint, plan.repairsOnly === true ? observed : current)

@@ -6,6 +6,7 @@ import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { tryScript } from '../../host/run-script.ts'
+import { allControlPlanes } from '../../lan/control-planes.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { awaitQuorum, QUORUM_TIMEOUT_MS, withoutMachines } from '../../cluster/quorum-gate.ts'
 import { targetOf } from '../../host/ssh-target.ts'
@@ -59,7 +60,7 @@ const Status = z.array(
 /** Reads etcd's state from the first control plane that responds. The machine named `last` is tried last. */
 export async function etcdState(lan: Lan, context: ActionContext, last?: string): Promise<EtcdState> {
   const failures: string[] = []
-  const deferred = lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name === last)
+  const deferred = allControlPlanes(lan).filter(({ name }) => name === last)
   for (const machine of [...controlPlanes(lan, last), ...deferred]) {
     const result = await tryScript(lan, targetOf(machine, lan), ETCD_STATUS, {
       timeoutMs: QUERY_TIMEOUT_MS,
@@ -229,7 +230,7 @@ export function removalBlockers(state: EtcdState, leaving: string): readonly str
 }
 
 function controlPlanes(lan: Lan, except: string | undefined): readonly Machine[] {
-  return lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name !== except)
+  return allControlPlanes(lan).filter(({ name }) => name !== except)
 }
 
 /** Returns `undefined` if etcd did not list its members, or the output ends before the alarms. */

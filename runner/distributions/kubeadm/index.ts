@@ -1,4 +1,5 @@
 import type { Distribution } from '../../lan/distribution.ts'
+import { demoteControlPlane } from './demote-control-plane.ts'
 import { assertQuorum, awaitHealthy, faultsWithout, memberNames } from './etcd-quorum.ts'
 import { setFeatureGates, storeFeatureGates } from './feature-gates.ts'
 import { initControlPlane } from './init-control-plane.ts'
@@ -20,6 +21,7 @@ export const kubeadm = {
   actions: {
     'init-control-plane': initControlPlane,
     'join-node': joinNode,
+    'demote-control-plane': demoteControlPlane,
     'upgrade-node': upgradeNode,
     'update-kube-vip': updateKubeVip,
     'set-feature-gates': setFeatureGates,

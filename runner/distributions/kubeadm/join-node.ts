@@ -5,7 +5,8 @@ import { Problem } from '../../../src/core/base/problem.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
-import { runScript, tryScript } from '../../host/run-script.ts'
+import { inspectionFailure, outputField, runScript, tryScript } from '../../host/run-script.ts'
+import { allControlPlanes } from '../../lan/control-planes.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { RemoteResult } from '../../clients/remote.ts'
 import { addressOf } from '../../facts/kube-facts.ts'
@@ -32,6 +33,7 @@ const NODE_EXISTS = /a Node with name .* already exists in the cluster/
 const NO_CLEANUP: ReadonlySet<number> = new Set([0, EXIT.FENCED, EXIT.NOT_OWNED, EXIT.UNKNOWN_FORMAT])
 
 const JOIN = shellScript('distributions/kubeadm/scripts/join.sh')
+const AWAIT_JOIN = shellScript('distributions/kubeadm/scripts/await-join.sh')
 const UPLOAD_CERTIFICATES = shellScript('distributions/kubeadm/scripts/upload-certificates.sh')
 
 export const joinNode: Action<'join-node', Lan> = {
@@ -54,7 +56,7 @@ export const joinNode: Action<'join-node', Lan> = {
     await kube.version()
     const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name: step.target.machine })
     if (node === undefined && (await rejoin(step, lan, context)) === 'registered') return
-    if (step.role === 'control-plane') await removeStaleMember(step, lan, context)
+    if (step.role === 'control-plane') await removeStaleMember(step, node, lan, context)
     const token = bootstrapToken(lan)
     await registerToken(token, lan, context)
     const certificateKey = step.role === 'control-plane' ? await uploadCertificates(step, lan, context) : undefined
@@ -126,11 +128,22 @@ export const joinNode: Action<'join-node', Lan> = {
 
 /**
  * A reinstalled machine may still have an etcd member from before. Removes it, because the join would otherwise add a
- * second member with the same name and address.
+ * second member with the same name and address. The member of an interrupted join is removed too, while it still runs:
+ * the host is reset next, and if that stopped one of two members, etcd would lose quorum.
  */
-async function removeStaleMember({ target, mark }: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<void> {
-  const { kubelet } = await hostState(target, mark, lan, context)
-  if (!kubelet) await leaveEtcd(target.machine, lan, context)
+async function removeStaleMember(
+  { target, mark, role }: Step<'join-node'>,
+  node: KubeObject | undefined,
+  lan: Lan,
+  context: ActionContext,
+): Promise<void> {
+  const { kubelet, joined } = await hostState(target, mark, lan, context)
+  const isInterrupted = async (): Promise<boolean> => {
+    const options = { timeoutMs: TIMEOUT_MS, signal: context.signal, mark, failure: inspectionFailure(target.machine) }
+    return outputField(await runScript(lan, target, AWAIT_JOIN, options), 'interrupted') === 'yes'
+  }
+  if (!kubelet || (!joined && !isFullyJoined(node, role) && (await isInterrupted())))
+    await leaveEtcd(target.machine, lan, context)
 }
 
 /**
@@ -172,9 +185,7 @@ function joinDocument(
 
 /** Has an existing control plane upload its certificates for two hours, encrypted with a new key. Returns the key. */
 async function uploadCertificates(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<string> {
-  const others = lan.spec.machines.filter(
-    (machine) => machine.role === 'control-plane' && machine.name !== step.target.machine,
-  )
+  const others = allControlPlanes(lan).filter(({ name }) => name !== step.target.machine)
   const nodes = await (await lan.kube()).list('v1', 'Node')
   const ready = (name: string): boolean =>
     conditionOf(

@@ -2,6 +2,8 @@ import { Problem } from '../../../src/core/base/problem.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { runScript } from '../../host/run-script.ts'
+import { withoutMachines } from '../../cluster/quorum-gate.ts'
+import { allControlPlanes } from '../../lan/control-planes.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { etcdState } from './etcd-quorum.ts'
 import { hostState } from './host-state.ts'
@@ -72,9 +74,9 @@ export async function rejoin(
 async function isMember(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<boolean> {
   const { machine } = step.target
   if (!(await hostState(step.target, step.mark, lan, context)).joined) return true
-  const others = lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name !== machine)
-  if (others.length === 0) return true
-  const { members } = await etcdState({ ...lan, spec: { ...lan.spec, machines: others } }, context)
+  const others = withoutMachines(lan, [machine])
+  if (allControlPlanes(others).length === 0) return true
+  const { members } = await etcdState(others, context)
   return members.some(({ name }) => name === machine)
 }
 

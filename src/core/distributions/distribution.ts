@@ -113,6 +113,8 @@ export interface CertificateRules {
 export interface RemovalRules<K extends Kubernetes> {
   /** True if the node has to be stopped over SSH when it is removed, even if its machine is destroyed afterwards. */
   mustStop(node: NodeFacts): boolean
+  /** Set if a control plane can leave etcd and keep running its pods, with the step `demote-control-plane`. */
+  readonly demotes?: boolean
   /** What `remove-node` does to a host that it can reach. */
   describeNodeReset(kubernetes: K): string
   /** What `reset-host` removes and keeps. */

@@ -11,6 +11,7 @@ import { unusedMirrorNotes } from './mirror-notes.ts'
 import { listNames } from '../base/name-list.ts'
 import { unknownUpdateNotes, updatesOffNotes } from './updates.ts'
 import { componentNotes } from './component.ts'
+import { replacementNotes } from './control-planes/replacement.ts'
 import { hostNameNotes } from './hosts/names.ts'
 import { platformNotes } from './hosts/platform.ts'
 import { CONTROL_PLANE_TAINT } from '../derived/scheduling.ts'
@@ -38,6 +39,7 @@ export function planNotes(context: PlanContext): readonly string[] {
     ...platformNotes(context),
     ...deferredRemovalNotes(context),
     ...twoControlPlaneNotes(context),
+    ...replacementNotes(context),
     ...infrastructures.flatMap((infrastructure) => infrastructure.notes(context)),
     ...unschedulableNotes(context),
     ...undeclaredGpuNotes(context),

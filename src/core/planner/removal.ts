@@ -1,3 +1,4 @@
+import type { ProblemFields } from '../base/problem.ts'
 import { distributionOf } from '../distributions/index.ts'
 import type { LocalVolume } from '../model/facts.ts'
 import type { Destruction } from '../model/plan.ts'
@@ -10,6 +11,7 @@ import {
   type PlanContext,
 } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
+import { holdsEndpoint, isReplaced, planAdmissions, planDemotions } from './control-planes/replacement.ts'
 import { admitNewMachines } from './firewall.ts'
 
 const MAX_LISTED_VOLUMES = 10
@@ -43,9 +45,40 @@ function rebuildReason({ presence, node }: MachineView): string {
  * @param phase - Most removals are `late`, after new machines have joined and can take the pods. See {@link isEarly}.
  */
 export function planRemovals(context: PlanContext, draft: PlanDraft, phase: 'early' | 'late'): void {
+  const late = context.leaving.filter((leaving) => !isEarly(context, leaving))
+  if (phase === 'early') planAdmissions(context, draft, late)
+  else planDemotions(context, draft)
   for (const leaving of context.leaving) {
-    if (isEarly(context, leaving) === (phase === 'early')) planRemoval(context, draft, leaving)
+    if (late.includes(leaving) !== (phase === 'late')) continue
+    // A control plane also waits for a new API endpoint, and for whatever else may still need it.
+    const isLateControlPlane = phase === 'late' && leaving.node?.role === 'control-plane'
+    const after = isLateControlPlane ? draft.leaves : draft.ids('snapshot-etcd', 'demote-control-plane')
+    planRemoval(context, draft, leaving, after)
   }
+}
+
+/** Why a machine must run until the new ones have joined, whatever else speaks for removing it first. */
+function reasonToStay(context: PlanContext, leaving: LeavingMachine): string | undefined {
+  if (isReplaced(context, leaving)) return 'it hands the control plane over'
+  if (holdsEndpoint(context, leaving)) return 'its address is the API endpoint in use'
+  return undefined
+}
+
+/** Rejects a new machine that has the address of one that must run beside it. */
+export function checkReusedAddresses(context: PlanContext): readonly ProblemFields[] {
+  return context.leaving.flatMap((leaving): readonly ProblemFields[] => {
+    const reason = reasonToStay(context, leaving)
+    if (reason === undefined || !isAddressReused(context, leaving)) return []
+    return [
+      {
+        code: 'plan.address-still-needed',
+        what: `a new machine has the address of "${leaving.name}", which must run until that machine has joined: ${reason}`,
+        where: leaving.name,
+        remedy: `Give the new machine a free address. Another machine can have ${leaving.node?.address} once "${leaving.name}" is removed.`,
+        retry: 'never',
+      },
+    ]
+  })
 }
 
 /**
@@ -53,6 +86,7 @@ export function planRemovals(context: PlanContext, draft: PlanDraft, phase: 'ear
  * accepts no new member while one is down), or if the other machines' firewalls are about to block it.
  */
 function isEarly(context: PlanContext, leaving: LeavingMachine): boolean {
+  if (reasonToStay(context, leaving) !== undefined) return false
   return (
     isAddressReused(context, leaving) ||
     isFailedControlPlane(leaving) ||
@@ -61,7 +95,7 @@ function isEarly(context: PlanContext, leaving: LeavingMachine): boolean {
   )
 }
 
-/** The addresses of the workers that run pods until after the remaining machines are prepared. */
+/** The addresses of the nodes that run pods until after the remaining machines are prepared. */
 export function lateWorkerAddresses(context: PlanContext): readonly string[] {
   return context.leaving.flatMap((leaving) => (isEarly(context, leaving) ? [] : (leaving.node?.address ?? [])))
 }
@@ -98,8 +132,8 @@ function isBlockedByFirewall({ spec }: PlanContext, { instance, node }: LeavingM
 }
 
 /**
- * A worker's pods need the machines that are joining and the nodes that are still cordoned. A control plane never
- * waits: etcd still counts a blocked member and could lose quorum.
+ * A worker's pods need the machines that are joining and the nodes that are still cordoned. A control plane
+ * waits only if it has to: see {@link reasonToStay}.
  */
 function waitsForCapacity({ machines }: PlanContext, { node }: LeavingMachine): boolean {
   const allSchedulable = machines.every((view) => view.skipped || (isMember(view) && view.node?.drained !== true))
@@ -115,7 +149,8 @@ function isHostWithoutNode({ node, instance }: LeavingMachine): boolean {
   return node === undefined && instance === undefined
 }
 
-function planRemoval(context: PlanContext, draft: PlanDraft, leaving: LeavingMachine): void {
+/** @param after - Steps that the drain waits for, in addition to the joins and the previous removal. */
+function planRemoval(context: PlanContext, draft: PlanDraft, leaving: LeavingMachine, after: readonly StepId[]): void {
   const { name, node, instance, target } = leaving
   const { spec } = context
   const joins = draft.ids(...kindsWithRole('join', 'uncordon'))
@@ -133,7 +168,7 @@ function planRemoval(context: PlanContext, draft: PlanDraft, leaving: LeavingMac
         timeoutSeconds: spec.upgrades.drainTimeoutSeconds,
         ...admitNewMachines(context, draft, leaving),
       },
-      after: [...joins, ...previous],
+      after: [...after, ...joins, ...previous],
       machine: name,
       impact: 'drain',
       summary: `its pods move to other nodes; data in local volumes does not${node.volumes === undefined ? '' : `: ${listVolumes(node.volumes)}`}`,

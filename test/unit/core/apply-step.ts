@@ -11,6 +11,7 @@ import type {
 import { imageKey } from '../../../src/core/providers/proxmox/plan.ts'
 import { kubeVipDigest } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import type { Step } from '../../../src/core/model/step.ts'
+import { REPLACED_LABEL } from '../../../src/core/model/steps/node.ts'
 import type { K3sConfig } from '../../../src/core/model/steps/k3s.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 
@@ -156,6 +157,10 @@ export function factsAfter(step: Step, facts: Facts): Facts {
         ...(node.unschedulable ? {} : { drained: true }),
         unschedulable: true,
       }))
+    case 'admit-control-plane':
+      return withNode(facts, step.node, (node) => ({ ...node, labels: { ...node.labels, [REPLACED_LABEL]: '0' } }))
+    case 'demote-control-plane':
+      return withNode(facts, step.node, (node) => ({ ...node, leaving: true }))
     case 'remove-node':
       return withKubernetes(step.target === undefined ? facts : withReset(facts, step.node), (kubernetes) => ({
         ...kubernetes,

@@ -75,7 +75,7 @@ describe('removing a control plane', () => {
     expect(planOf(ha([2, 3, 4]), applied(plan, lost)).steps).toEqual([])
   })
 
-  test('is rejected for the only one, for the endpoint, or without a majority', () => {
+  test('is rejected for the last ones without a login, for the endpoint, or without a majority', () => {
     expect(codes(ha([4]), facts)).toEqual(['plan.no-control-plane-stays'])
     const endpoint = { host: '10.4.0.12', port: 6443, keptBy: 'control-plane', certSANs: [] } as const
     expect(codes(ha([1], { endpoint }), facts)).toEqual(['plan.endpoint-leaves'])

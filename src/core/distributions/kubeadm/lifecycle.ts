@@ -45,6 +45,7 @@ export const kubeadmLifecycle = {
   },
   removal: {
     mustStop: () => false,
+    demotes: true,
     describeNodeReset: () => 'kubeadm is reset on the host',
     describeHostReset: () => "kubeadm is reset and Slipway's files are removed; packages stay",
   },

@@ -45,6 +45,21 @@ export const kubeadmSteps = {
     role: 'join',
   }),
   /**
+   * Takes a replaced control plane out of service, while its pods keep running. Once its successor is Ready and a healthy
+   * etcd member, its kube-vip and API server stop, it hands over etcd's leadership, and its member is removed. If the
+   * endpoint does not respond without it, it serves the API again and the step fails.
+   */
+  'demote-control-plane': defineStep<{
+    readonly cluster: string
+    readonly node: string
+    readonly target: SshTarget
+    readonly mark: string
+  }>({
+    label: ['handing over the control plane', 'control plane handed over'],
+    seconds: 60,
+    role: 'configure',
+  }),
+  /**
    * Installs the new kubeadm and runs `kubeadm upgrade apply` on the first control plane, or `kubeadm upgrade node` on
    * any other node. On a control plane, the health of every etcd member is checked before and after. The kubelet is
    * upgraded later, by `prepare-host` on the drained node.

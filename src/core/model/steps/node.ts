@@ -1,6 +1,9 @@
 import type { FirewallRule, ProtocolRule, SshTarget } from './host.ts'
 import { defineStep } from './definition.ts'
 
+/** On a control plane's Node once its replacement has begun, so that a resumed run keeps the order. */
+export const REPLACED_LABEL = 'slipway.dev/replaced'
+
 /** Steps on the nodes of any distribution. */
 export const nodeSteps = {
   /**
@@ -33,6 +36,21 @@ export const nodeSteps = {
     seconds: 20,
     part: 'any',
     role: 'uncordon',
+  }),
+  /**
+   * Prepares a leaving control plane for its successors: its managed firewall admits them, also to etcd, and its Node gets
+   * the label `slipway.dev/replaced`.
+   */
+  'admit-control-plane': defineStep<{
+    readonly cluster: string
+    readonly node: string
+    readonly target: SshTarget
+    readonly mark: string
+    readonly rules: readonly (FirewallRule | ProtocolRule)[]
+  }>({
+    label: ['admitting its successor', 'successor admitted'],
+    seconds: 2,
+    role: 'configure',
   }),
   /** Removes a drained node from the cluster and resets its host. `target` is absent if the machine is gone. */
   'remove-node': defineStep<{

@@ -10,7 +10,9 @@ import {
   mayBeInCluster,
   type PlanContext,
 } from '../../planning/context.ts'
+import { checkReplacementOutage } from '../control-planes/checks.ts'
 import { engineHosts } from '../gitops.ts'
+import { checkReusedAddresses } from '../removal.ts'
 import { checkRemainingCapacity } from './capacity.ts'
 import { checkCiliumUpgrade } from './cilium.ts'
 import { checkImmutableSettings } from './immutable.ts'
@@ -41,6 +43,7 @@ export function preflight(context: PlanContext, repaired?: readonly MachineView[
     ...context.machines.flatMap((view) => checkMachine(context, view)),
     ...checkInfrastructure(context, repaired),
     ...checkQuorum(context),
+    ...checkReusedAddresses(context),
     ...checkRemainingCapacity(context),
     ...checkGpuDrivers(context),
     ...checkHostDrivers(context),
@@ -93,6 +96,8 @@ function checkControlPlane(context: PlanContext): readonly ProblemFields[] {
   const { facts, machines, firstControlPlane: first } = context
   if (first === undefined)
     return [{ code: 'plan.no-control-plane', what: 'the spec has no control plane', retry: 'never' }]
+  const outage = checkReplacementOutage(context)
+  if (outage.length > 0) return outage
   if (apiResponds(facts) || isInThisCluster(ifPresent(first.host)) || isRepairOnly(context)) return []
   const others = machines.filter((view) => view !== first && view.machine.role === 'control-plane')
   const member = others.find(({ host }) => isInThisCluster(ifPresent(host)))

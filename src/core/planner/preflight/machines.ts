@@ -35,7 +35,9 @@ export function checkMachine(context: PlanContext, view: MachineView): readonly 
       retry: 'later',
     })
   const wasProbed = host.state === 'present' || hostOutage(host) !== undefined
-  if (wasProbed && node !== undefined && node.role !== machine.role)
+  // kubeadm labels a control plane's Node at the end of its join.
+  const lacksLabel = machine.role === 'control-plane' && ifPresent(host)?.joining === true
+  if (wasProbed && !lacksLabel && node !== undefined && node.role !== machine.role)
     problems.push({
       code: 'plan.role-changed',
       what: `"${machine.name}" is a ${roleName(node.role)}, but the spec makes it a ${roleName(machine.role)}`,

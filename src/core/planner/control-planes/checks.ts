@@ -1,0 +1,70 @@
+import { ifPresent } from '../../base/observed.ts'
+import type { ProblemFields } from '../../base/problem.ts'
+import { bareVersion } from '../../catalog/kubernetes-version.ts'
+import { apiOutage, observeHost } from '../../model/facts/observations.ts'
+import { API_UNREACHABLE } from '../../model/plan.ts'
+import { isRepairOnly, type PlanContext } from '../../planning/context.ts'
+import { lastControlPlanes } from './replacement.ts'
+
+/** Rejects a replacement of the last control planes that could not finish. */
+export function checkReplacement(context: PlanContext): readonly ProblemFields[] {
+  const { spec, facts } = context
+  return lastControlPlanes(context).flatMap(({ name, node, target }): readonly ProblemFields[] => {
+    const version = bareVersion(node?.controlPlaneVersion ?? node?.kubeletVersion ?? '')
+    if (ifPresent(observeHost(facts, name))?.datastore === 'sqlite')
+      return [
+        {
+          code: 'plan.no-control-plane-stays',
+          what: `"${name}" has the cluster's data in SQLite, so no other server can join and take over`,
+          where: name,
+          remedy: `Keep "${name}". To change its machine, take a backup and run \`slipway backup restore\` for a new machine with the same name.`,
+          retry: 'never',
+        },
+      ]
+    if (target === undefined)
+      return [
+        {
+          code: 'plan.no-control-plane-stays',
+          what: `"${name}" must hand the cluster over to the new control plane, but the runner cannot log in to it`,
+          where: name,
+          remedy: `Add "${name}" back to the spec, fix what \`slipway doctor\` reports, and run \`slipway apply\` or merge that. Then replace it.`,
+          retry: 'later',
+        },
+      ]
+    if (version === spec.kubernetes.version) return []
+    return [
+      {
+        code: 'plan.replace-and-upgrade',
+        what: `"${name}" runs Kubernetes ${version} and is being replaced, but its successor would join with ${spec.kubernetes.version}`,
+        where: 'spec.kubernetes.version',
+        remedy: `Keep version ${version}, and change it in a second pull request.`,
+        retry: 'never',
+      },
+    ]
+  })
+}
+
+/**
+ * During a replacement the spec's first control plane is empty or half joined. Without the API, that must not be taken
+ * for a lost cluster or an interrupted build, which would be created there.
+ */
+export function checkReplacementOutage(context: PlanContext): readonly ProblemFields[] {
+  const { spec, facts, machines } = context
+  const seen = Object.entries(apiOutage(facts)?.lastSeen?.kubernetes.nodes ?? {})
+    .filter(([, { role }]) => role === 'control-plane')
+    .map(([name]) => name)
+  const former = seen.find((name) => !machines.some(({ machine }) => machine.name === name))
+  const oneStays = machines.some(
+    ({ machine, host }) => seen.includes(machine.name) && ifPresent(host)?.joining !== true,
+  )
+  if (former === undefined || oneStays || isRepairOnly(context)) return []
+  return [
+    {
+      code: API_UNREACHABLE,
+      what: `the Kubernetes API of ${spec.name} is unreachable, so control plane "${former}" cannot be replaced`,
+      where: former,
+      remedy: `Bring the API back. If "${former}" is lost for good, run \`slipway backup restore ${spec.name}\`, or give the new machine the name "${former}" to get an empty cluster.`,
+      retry: 'later',
+    },
+  ]
+}
