@@ -6,6 +6,9 @@ import { err, out } from '../program.ts'
 const CLUSTER_ID = '5023442599383484787'
 const ETCD_VERSION = '3.6.8'
 
+/** The ID of each cluster's leader after `move-leader`. By default the oldest running member leads. */
+const movedLeaders = new WeakMap<object, string>()
+
 /** `etcdctl` against the cluster of which this host is a control plane. */
 export function etcdctl(host: SimHost, argv: readonly string[]): CommandResult {
   const words: string[] = []
@@ -31,6 +34,17 @@ export function etcdctl(host: SimHost, argv: readonly string[]): CommandResult {
   const header = `"cluster_id":${CLUSTER_ID},"member_id":${own === undefined ? '0' : decimal(own.id)}`
   const url = (address: string, port: number): string =>
     `https://${address.includes('://') ? new URL(address).hostname : address}:${port}`
+  const voters = members.filter(({ running, learner }) => running && !learner)
+  const leading = voters.find(({ id }) => id === movedLeaders.get(node.cluster)) ?? voters[0]
+  // etcdctl/ctlv3/command/move_leader_command.go: one of the given endpoints must be the leader.
+  if (words[0] === 'move-leader') {
+    if (leading?.name !== node.nodeName) return err('Error: no leader endpoint given at [https://127.0.0.1:2379]\n')
+    const next = voters.find(({ id }) => BigInt(`0x${id}`).toString(16) === words[1])
+    if (next === undefined) return err('Error: etcdserver: bad leader transferee\n')
+    movedLeaders.set(node.cluster, next.id)
+    host.mutated(`etcdctl move-leader ${next.name}`)
+    return out(`Leadership transferred from ${leading.id} to ${next.id}\n`)
+  }
   switch (words.slice(0, 2).join(' ')) {
     case 'member list': {
       if (!json)
@@ -73,8 +87,7 @@ export function etcdctl(host: SimHost, argv: readonly string[]): CommandResult {
         : err('Error: unhealthy cluster\n', 1, `[${list.join(',')}]\n`)
     }
     case 'endpoint status': {
-      const first = members.find(({ running, learner }) => running && !learner)
-      const leader = first === undefined ? '0' : decimal(first.id)
+      const leader = leading === undefined ? '0' : decimal(leading.id)
       const status = (endpoint: string, id: string): string =>
         `{"Endpoint":"${endpoint}","Status":{"header":{"cluster_id":${CLUSTER_ID},"member_id":${id},"revision":2110,"raft_term":2},"version":"${ETCD_VERSION}","dbSize":3051520,"leader":${leader},"raftIndex":2461,"raftTerm":2,"raftAppliedIndex":2461,"dbSizeInUse":1871872,"storageVersion":"3.6.0","dbSizeQuota":2147483648,"downgradeInfo":{}}}`
       if (!everyone) return out(`[${status('https://127.0.0.1:2379', own === undefined ? '0' : decimal(own.id))}]\n`)

@@ -1,26 +1,16 @@
 import { ifPresent } from '../../base/observed.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { bareVersion } from '../../catalog/kubernetes-version.ts'
-import { apiOutage, observeHost } from '../../model/facts/observations.ts'
+import { apiOutage } from '../../model/facts/observations.ts'
 import { API_UNREACHABLE } from '../../model/plan.ts'
 import { isRepairOnly, type PlanContext } from '../../planning/context.ts'
 import { lastControlPlanes } from './replacement.ts'
 
 /** Rejects a replacement of the last control planes that could not finish. */
 export function checkReplacement(context: PlanContext): readonly ProblemFields[] {
-  const { spec, facts } = context
+  const { spec } = context
   return lastControlPlanes(context).flatMap(({ name, node, target }): readonly ProblemFields[] => {
     const version = bareVersion(node?.controlPlaneVersion ?? node?.kubeletVersion ?? '')
-    if (ifPresent(observeHost(facts, name))?.datastore === 'sqlite')
-      return [
-        {
-          code: 'plan.no-control-plane-stays',
-          what: `"${name}" has the cluster's data in SQLite, so no other server can join and take over`,
-          where: name,
-          remedy: `Keep "${name}". To change its machine, take a backup and run \`slipway backup restore\` for a new machine with the same name.`,
-          retry: 'never',
-        },
-      ]
     if (target === undefined)
       return [
         {

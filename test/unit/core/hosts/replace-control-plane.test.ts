@@ -155,6 +155,6 @@ describe('a replacement of all control planes', () => {
     const plan = planOf(wanted, facts)
     expectOrder(plan, ['admit-control-plane/cp-1', 'join-k3s/cp-2', 'drain-node/cp-1', 'remove-node/cp-1'])
     expect(ids(plan)).not.toContain('demote-control-plane/cp-1')
-    expect(codes(wanted, withHost(facts, 'cp-1', { datastore: 'sqlite' }))).toContain('plan.no-control-plane-stays')
+    expect(codes(wanted, withHost(facts, 'cp-1', { datastore: 'sqlite' }))).toContain('plan.datastore-changed')
   })
 })

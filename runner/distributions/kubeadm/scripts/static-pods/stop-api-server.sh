@@ -30,16 +30,20 @@ undo() {
   echo "error: $1, so it serves the API again" >&2
   exit "$EXIT_ENDPOINT_UNSERVED"
 }
+use_endpoint() {
+  sed -i "s|server: .*|server: https://$ENDPOINT|" "/etc/kubernetes/$1"
+}
 
-# The kubelet of a control plane uses the local API server. Restarting it restarts no pod.
-if [ -e "$manifests/kube-apiserver.yaml" ]; then
-  sed -i "s|server: .*|server: https://$ENDPOINT|" /etc/kubernetes/kubelet.conf /etc/kubernetes/admin.conf
-  systemctl restart kubelet
-fi
+use_endpoint admin.conf
 # kube-vip goes first: it needs the local API server to give up its lease, or the others would wait for it to expire.
 stop_pod kube-vip
 await_stopped kube-vip || undo "kube-vip did not stop"
-await_endpoint || undo "$ENDPOINT did not respond without kube-vip on this control plane"
+await_endpoint || undo "$ENDPOINT did not respond from this host"
+# The kubelet of a control plane uses the local API server. Restarting it restarts no pod.
+if [ -e "$manifests/kube-apiserver.yaml" ]; then
+  use_endpoint kubelet.conf
+  systemctl restart kubelet
+fi
 for pod in $pods; do stop_pod "$pod"; done
 await_stopped kube-apiserver || undo "the API server did not stop"
 await_endpoint || undo "$ENDPOINT did not respond without this control plane"
