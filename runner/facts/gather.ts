@@ -104,7 +104,7 @@ function lastSeen(spec: ClusterSpec, now: Facts, before: Facts | undefined): Pic
   const controlPlanes = spec.machines.filter(({ role }) => role === 'control-plane')
   const nodes = clusterOr(before, 'last-seen')?.nodes ?? {}
   // Control planes that were never nodes say nothing about those that they are about to replace.
-  const areSuccessors = !controlPlanes.some(({ name }) => Object.hasOwn(nodes, name))
+  const areSuccessors = Object.keys(nodes).length > 0 && !controlPlanes.some(({ name }) => Object.hasOwn(nodes, name))
   if (!areSuccessors && !controlPlanes.some(mayRemain)) return {}
   const { takenAt: at, kubernetes, gitops } = before
   if (kubernetes === undefined) return before.lastSeen === undefined ? {} : { lastSeen: before.lastSeen }

@@ -41,7 +41,8 @@ function withNode(facts: Facts, name: string, change: Partial<NodeFacts>): Facts
   return { ...facts, kubernetes: { ...kubernetes, nodes } }
 }
 
-function unreachable({ kubernetes, gitops: _, ...facts }: Facts, seen = kubernetes!): Facts {
+function unreachable(current: Facts, seen = current.kubernetes!): Facts {
+  const { kubernetes: _, gitops: __, ...facts } = current
   return { ...facts, apiSilent: true, lastSeen: { at: facts.takenAt, kubernetes: seen } }
 }
 
@@ -51,11 +52,11 @@ const codes = (spec: BuiltSpec, facts: Facts) =>
 const upTo = (plan: Plan, id: string, facts: Facts): Facts =>
   applied({ ...plan, steps: plan.steps.slice(0, ids(plan).indexOf(id) + 1) }, facts)
 
-/** Expects each step to wait, at least indirectly, for the one before it. */
-function expectOrder(plan: Plan, order: readonly string[]): void {
+/** The steps that do not wait, even indirectly, for the one before them. */
+function outOfOrder(plan: Plan, order: readonly string[]): readonly string[] {
   const waits = (id: string, other: string): boolean =>
     plan.steps.find((step) => step.id === id)?.after.some((one) => one === other || waits(one, other)) === true
-  expect(order.filter((id, at) => at > 0 && !waits(id, order[at - 1]!))).toEqual([])
+  return order.filter((id, at) => at > 0 && !waits(id, order[at - 1]!))
 }
 
 describe.each([
@@ -67,15 +68,17 @@ describe.each([
   const plan = planOf(wanted, facts)
 
   test('backs up, joins the new one, and leaves etcd before the drain', () => {
-    expectOrder(plan, [
-      'snapshot-etcd/home',
-      'admit-control-plane/cp-1',
-      'join-node/cp-2',
-      'demote-control-plane/cp-1',
-      'drain-node/cp-1',
-      'remove-node/cp-1',
-      'prepare-host/cp-2/firewall',
-    ])
+    expect(
+      outOfOrder(plan, [
+        'snapshot-etcd/home',
+        'admit-control-plane/cp-1',
+        'join-node/cp-2',
+        'demote-control-plane/cp-1',
+        'drain-node/cp-1',
+        'remove-node/cp-1',
+        'prepare-host/cp-2/firewall',
+      ]),
+    ).toEqual([])
     expect(plan.steps[0]?.step).toMatchObject({ kind: 'snapshot-etcd', target: { machine: 'cp-1' } })
   })
 
@@ -95,7 +98,9 @@ describe.each([
     for (const id of ['admit-control-plane/cp-1', 'join-node/cp-2', 'demote-control-plane/cp-1']) {
       const partial = upTo(plan, id, facts)
       const rest = planOf(wanted, partial)
-      expectOrder(rest, ['demote-control-plane/cp-1', 'drain-node/cp-1', 'prepare-host/cp-2/firewall'])
+      expect(outOfOrder(rest, ['demote-control-plane/cp-1', 'drain-node/cp-1', 'prepare-host/cp-2/firewall'])).toEqual(
+        [],
+      )
       expect(planOf(wanted, applied(rest, partial)).steps).toEqual([])
     }
   })
@@ -103,7 +108,12 @@ describe.each([
   test('resumes an interrupted join, also before the Node is labeled', () => {
     const joining = withHost(upTo(plan, 'join-node/cp-2', facts), 'cp-2', { joining: true })
     for (const role of ['control-plane', 'worker'] as const)
-      expectOrder(planOf(wanted, withNode(joining, 'cp-2', { role })), ['join-node/cp-2', 'demote-control-plane/cp-1'])
+      expect(
+        outOfOrder(planOf(wanted, withNode(joining, 'cp-2', { role })), [
+          'join-node/cp-2',
+          'demote-control-plane/cp-1',
+        ]),
+      ).toEqual([])
   })
 
   test('never creates a cluster while the API is unreachable', () => {
@@ -120,17 +130,21 @@ describe('a replacement of all control planes', () => {
   test('joins every new one before an old one leaves etcd', () => {
     const joins = ['join-node/cp-4', 'join-node/cp-5', 'join-node/cp-6']
     const wanted = cluster([4, 5, 6].map(onHost))
-    expectOrder(planOf(wanted, one), ['admit-control-plane/cp-1', ...joins, 'demote-control-plane/cp-1'])
+    expect(
+      outOfOrder(planOf(wanted, one), ['admit-control-plane/cp-1', ...joins, 'demote-control-plane/cp-1']),
+    ).toEqual([])
     const three = running(cluster([1, 2, 3].map(onHost)))
     const plan = planOf(wanted, three)
     const leaves = [1, 2, 3].map((n) => `demote-control-plane/cp-${n}`)
-    expectOrder(plan, ['admit-control-plane/cp-3', ...joins, ...leaves, 'drain-node/cp-1', 'drain-node/cp-3'])
-    expectOrder(planOf(wanted, upTo(plan, 'join-node/cp-4', three)), ['join-node/cp-6', ...leaves])
+    expect(
+      outOfOrder(plan, ['admit-control-plane/cp-3', ...joins, ...leaves, 'drain-node/cp-1', 'drain-node/cp-3']),
+    ).toEqual([])
+    expect(outOfOrder(planOf(wanted, upTo(plan, 'join-node/cp-4', three)), ['join-node/cp-6', ...leaves])).toEqual([])
   })
 
   test('drains a leaving worker only after etcd is down to one member', () => {
     const plan = planOf(cluster([onHost(2)]), running(cluster([onHost(1), host('a')])))
-    expectOrder(plan, ['demote-control-plane/cp-1', 'drain-node/a'])
+    expect(outOfOrder(plan, ['demote-control-plane/cp-1', 'drain-node/a'])).toEqual([])
   })
 
   test('says so if the spec has no backup', () => {
@@ -153,7 +167,9 @@ describe('a replacement of all control planes', () => {
     const facts = running(cluster([onHost(1)], { kubernetes }))
     const wanted = cluster([onHost(2)], { kubernetes })
     const plan = planOf(wanted, facts)
-    expectOrder(plan, ['admit-control-plane/cp-1', 'join-k3s/cp-2', 'drain-node/cp-1', 'remove-node/cp-1'])
+    expect(
+      outOfOrder(plan, ['admit-control-plane/cp-1', 'join-k3s/cp-2', 'drain-node/cp-1', 'remove-node/cp-1']),
+    ).toEqual([])
     expect(ids(plan)).not.toContain('demote-control-plane/cp-1')
     expect(codes(wanted, withHost(facts, 'cp-1', { datastore: 'sqlite' }))).toContain('plan.datastore-changed')
   })

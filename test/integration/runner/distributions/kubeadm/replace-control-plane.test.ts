@@ -10,7 +10,7 @@ import { newAgeKey } from '../../../../../src/secrets/age.ts'
 import { kindsCoveredBy } from '../../../../e2e/step-coverage.ts'
 import { CP_1, only, simulatedSite, type Site } from '../../../../unit/runner/simulated-site.ts'
 
-const FILE = 'test/integration/runner/distributions/kubeadm/replace-control-plane.test.ts'
+const KINDS = kindsCoveredBy('test/integration/runner/distributions/kubeadm/replace-control-plane.test.ts')
 const API_SERVER = '/etc/kubernetes/manifests/kube-apiserver.yaml'
 const withoutEngine = only(
   'snapshot-etcd',
@@ -31,7 +31,11 @@ const failures = ({ outcome }: Awaited<ReturnType<Site['run']>>) =>
 /** On cp-1, the endpoint responds only while its own API server runs, like a load balancer that lacks cp-2. */
 function withStaleBalancer(lan: Lan): Lan {
   const run: Lan['remote']['run'] = (target, script, ...rest) =>
-    lan.remote.run(target, target.machine === 'cp-1' ? `kubectl() { [ -e ${API_SERVER} ]; }\n${script}` : script, ...rest)
+    lan.remote.run(
+      target,
+      target.machine === 'cp-1' ? `kubectl() { [ -e ${API_SERVER} ]; }\n${script}` : script,
+      ...rest,
+    )
   return { ...lan, remote: { ...lan.remote, run } }
 }
 
@@ -55,7 +59,7 @@ test('replaces the only node, an existing host with a managed firewall', async (
   const { spec } = next.hands
   const lan: Lan = { ...next.hands, leavingControlPlanes: () => formerControlPlanes(spec, seen) }
   const plan = (await next.plan(seen)).plan!
-  expect(plan.steps.map(({ step }) => step.kind)).toEqual(expect.arrayContaining([...kindsCoveredBy(FILE)]))
+  expect(plan.steps.map(({ step }) => step.kind)).toEqual(expect.arrayContaining([...KINDS]))
 
   // Until its successor has joined, scheduled backups come from the old one, and an outage creates no cluster.
   expect(await backupCluster(lan, 'by schedule')).toMatchObject({ node: 'cp-1' })
