@@ -15,6 +15,22 @@ export interface TransferOptions {
   readonly signal?: AbortSignal
 }
 
+/** One end of {@link Remote.pipe}. The command appears in the process list, so it must not be secret. */
+export interface PipeEnd {
+  readonly target: SshTarget
+  /** One program with its arguments, quoted for the shell. */
+  readonly command: string
+  /** What it reads or writes, for error messages. */
+  readonly path: string
+}
+
+export interface PipeOptions extends Omit<TransferOptions, 'maxBytes'> {
+  /** Time limit for a pause in the data. */
+  readonly stallMs: number
+  /** Receives the number of bytes so far. */
+  readonly onProgress?: (bytes: number) => void
+}
+
 /**
  * Runs commands on machines, over one SSH connection each. Scripts are fixed texts that ship with Slipway, and
  * parameters are prepended as quoted shell variables. Both are sent on standard input, so neither appears in a process
@@ -46,6 +62,11 @@ export interface Remote {
     content: AsyncIterable<Uint8Array>,
     options: Omit<TransferOptions, 'maxBytes'>,
   ): Promise<void>
+  /**
+   * Streams the output of a command on one machine into a command on another. Both run as root.
+   * @throws Problem as {@link Remote.download}.
+   */
+  pipe(from: PipeEnd, to: PipeEnd, options: PipeOptions): Promise<void>
   /**
    * Runs a user's command, or the login shell, as the login user and without a time limit.
    * @param attach - Called after the login, so that Ctrl-C still ends an attempt to connect.

@@ -8,8 +8,9 @@ import { redact } from '../../src/secrets/redact.ts'
 import { sshBlob, type SshKeyPair } from '../../src/secrets/ssh-key.ts'
 import { isAddressInUse } from './address-probe.ts'
 import type { Dial } from './https-agent.ts'
-import type { Remote, RemoteResult, TransferOptions } from './remote.ts'
+import type { PipeEnd, Remote, RemoteResult, TransferOptions } from './remote.ts'
 import { scriptText, shellQuoted } from './shell.ts'
+import { pipeCommands, type PipedCommand } from './ssh/pipe.ts'
 import { assertSudoAllowed, type Elevate, type Elevation, sudoWith } from './ssh/sudo.ts'
 import { runUserSession, type UserStreams } from './ssh/user-session.ts'
 import { traceScript } from './trace.ts'
@@ -69,6 +70,13 @@ export function sshRemote(dial: Dial, identity: SshIdentity, elevate: Elevate = 
     async upload(target, path, content, options) {
       options.signal?.throwIfAborted()
       await (await pool.get(target)).upload(path, content, options)
+    },
+    async pipe(from, to, options) {
+      await using stack = new AsyncDisposableStack()
+      const receiver = await (await pool.get(to.target)).startPiped(to, options, stack)
+      const sender = await (await pool.get(from.target)).startPiped(from, options, stack)
+      const pause = `no data has reached ${to.target.machine} for ${Math.round(options.stallMs / 1000)} s`
+      await pipeCommands(sender, receiver, options, () => lostProblem(from.target, pause))
     },
     async userSession(target, command, attach) {
       const opened = await pool.get(target)
@@ -233,6 +241,23 @@ class Connection {
     early.catch(() => undefined)
     await transfer.unlessStopped(write())
     await ended
+  }
+
+  /** Starts one end of a pipe. Disposing of `stack` stops it. */
+  async startPiped(
+    { command, path }: PipeEnd,
+    options: Omit<TransferOptions, 'maxBytes'>,
+    stack: AsyncDisposableStack,
+  ): Promise<PipedCommand> {
+    stack.use(await this.#acquireSlot())
+    const root = await this.#root()
+    const transfer = stack.use(await this.#transfer(`echo ${BEGIN}; ${root.command(command)}`, options))
+    options.signal?.throwIfAborted()
+    if (root.input !== '') transfer.channel.write(root.input)
+    const ended = transfer.ended(path)
+    // It is awaited only if the other end starts too.
+    ended.catch(() => undefined)
+    return { channel: transfer.channel, output: bannerFilter(), ended }
   }
 
   /** Waits for a free channel slot on this connection. */

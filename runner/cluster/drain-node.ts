@@ -65,7 +65,7 @@ export const drainNode: Action<'drain-node', Lan> = {
  * exempt, and so are pods on an unreachable node, which Kubernetes evicts anyway.
  * @throws Problem `kube.drain-unmanaged`
  */
-function assertNoUnmanagedPods(node: KubeObject, pods: readonly KubeObject[]): void {
+export function assertNoUnmanagedPods(node: KubeObject, pods: readonly KubeObject[]): void {
   if (isUnreachable(node)) return
   const names = pods
     .filter((pod) => {
@@ -99,7 +99,7 @@ export function isCordoned(node: KubeObject): boolean {
 }
 
 /** True if the pod tolerates a cordon, and so may be scheduled back onto the node that it was evicted from. */
-function toleratesCordon(pod: KubeObject): boolean {
+export function toleratesCordon(pod: KubeObject): boolean {
   return toleratesTaint(pod, 'node.kubernetes.io/unschedulable')
 }
 

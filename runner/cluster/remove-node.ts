@@ -9,6 +9,7 @@ import type { Lan } from '../lan/lan.ts'
 import { isLeaving } from './node-mark.ts'
 import { kubeletAlive } from '../host/kubelet-alive.ts'
 import { assertNoLastReplica } from './volume-gate.ts'
+import { assertNoVolumeInTransit, forgetVolumesOn } from './volumes/journal.ts'
 import { inspectionFailure, runScript } from '../host/run-script.ts'
 
 const TIMEOUT_MS = 10 * 60_000
@@ -26,8 +27,11 @@ export const removeNode: Action<'remove-node', Lan> = {
     // A machine that stays in the spec is only rejoining: its disks are either kept or already gone.
     if (!lan.spec.machines.some(({ name }) => name === planned.node))
       await assertNoLastReplica(planned.node, await lan.kube())
+    await assertNoVolumeInTransit(await lan.kube(), planned.node)
     const step = await withOwnTarget(planned, lan, context)
     await lan.distribution.nodes.remove(step, lan, context)
+    if (!lan.spec.machines.some(({ name }) => name === planned.node))
+      await forgetVolumesOn(await lan.kube(), planned.node)
   },
 }
 

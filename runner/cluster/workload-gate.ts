@@ -12,6 +12,7 @@ import {
   withHealthy,
   without,
 } from '../../src/core/health/baseline.ts'
+import { movedClaims, movedRegressions, unservedClaims, withMovedClaim } from '../../src/core/health/moved-claims.ts'
 import { describeFault } from '../../src/core/health/nodes.ts'
 import type { Facts, NodeFacts } from '../../src/core/model/facts.ts'
 import { WORKLOADS_UNHEALTHY } from '../../src/core/model/job.ts'
@@ -52,12 +53,15 @@ export function workloadGate({ facts, ignoreUnhealthy }: GateOptions): Gate<Clus
     async before(planned, lan, context) {
       const { machine = '' } = planned
       const node = getOwn(nodes, machine)
+      if (node !== undefined && hasRole(planned.step.kind, 'remove') && hasMachines(lan))
+        await change.awaitMoved(machine, lan, context)
       // A node that is down runs no pod, and its repair or removal must not wait for any.
       if (node?.ready === true && disrupts(planned) && hasMachines(lan)) await change.begin(planned, node, lan, context)
     },
     async after(planned, lan, context) {
       const { machine = '', step, impact } = planned
       if (getOwn(nodes, machine) === undefined || !hasMachines(lan)) return
+      if (step.kind === 'move-volume') change.pause(machine)
       if (impact === 'restart' || hasRole(step.kind, 'uncordon', 'remove')) await change.end(planned, lan, context)
     },
     skip: (machine) => change.skip(machine),
@@ -82,7 +86,8 @@ class RollingChange {
     this.#ignoreUnhealthy = ignoreUnhealthy
   }
 
-  async begin({ machine = '', impact }: PlannedStep, node: NodeFacts, lan: Lan, context: GateContext): Promise<void> {
+  async begin(planned: PlannedStep, node: NodeFacts, lan: Lan, context: GateContext): Promise<void> {
+    const { machine = '', step, impact } = planned
     if (this.#changing.has(machine)) return
     await this.#load(lan)
     // An interrupted change of this node must be able to finish, and a bad one to be reverted.
@@ -90,10 +95,13 @@ class RollingChange {
     const observed = isResumed ? await readAllWorkloads(lan) : await this.#awaitHealthy(lan, context)
     const claims = (node.volumes ?? []).flatMap(({ claim }) => claim ?? [])
     const isLeaving = !lan.spec.machines.some(({ name }) => name === machine)
-    const baseline = without(
-      withHealthy(this.#baseline, observed),
-      isLeaving ? boundToNode(observed, machine, claims) : [],
-    )
+    const pods = step.kind === 'move-volume' ? await (await lan.kube()).list('v1', 'Pod') : []
+    const healthy = withHealthy(this.#baseline, observed)
+    // The moves come first, so a volume that still has a pod on the node at its drain is lost with it.
+    const baseline =
+      step.kind === 'move-volume'
+        ? withMovedClaim(healthy, step.claim ?? '', pods)
+        : without(healthy, isLeaving ? boundToNode(observed, machine, claims) : [])
     this.#baseline = { ...baseline, nodes: [...new Set([...baseline.nodes, machine])] }
     this.#changing.set(machine, impact === 'restart' ? 'restart' : 'maintenance')
     try {
@@ -119,6 +127,28 @@ class RollingChange {
     if (this.#changing.size === 0 && this.#baseline.nodes.length === 0) await this.#save(lan, null)
   }
 
+  /** Makes the machine's next step add to the baseline. It waits for nothing, because a pod may need further moves. */
+  pause(machine: string): void {
+    this.#changing.delete(machine)
+  }
+
+  /**
+   * Waits for the users of the moved volumes, whose former directories are about to go with their node. This comes after
+   * the drain, which also lets a new machine through the leaving one's firewall.
+   * @throws Problem `kube.workloads-unhealthy`
+   */
+  async awaitMoved(machine: string, lan: Lan, context: GateContext): Promise<void> {
+    await this.#load(lan)
+    if (!this.#baseline.nodes.includes(machine) || movedClaims(this.#baseline).length === 0) return
+    let faults: readonly Fault[] = []
+    await waitFor(lan.clock, waitOptions(lan, context), async () => {
+      faults = [...(await this.#unserved(lan)), ...movedRegressions(this.#baseline, await readAllWorkloads(lan))]
+      return faults.length === 0 ? undefined : waitingFor(faults)
+    })
+    if (faults.length > 0) return await this.#stop(faults, lan)
+    this.#baseline = without(this.#baseline, movedClaims(this.#baseline))
+  }
+
   skip(machine: string): void {
     this.#changing.delete(machine)
     this.#baseline = without(this.#baseline, [nodeKey(machine)])
@@ -138,28 +168,37 @@ class RollingChange {
    * @throws Problem `kube.workloads-unhealthy`
    */
   async #awaitHealthy(lan: Lan, context: GateContext): Promise<ClusterWorkloads> {
-    const seconds = lan.spec.upgrades.drainTimeoutSeconds
     const alive = new Set<string>()
     let faults: readonly Fault[] = []
-    const options = { ...context, withinMs: seconds * 1_000, intervalMs: POLL_INTERVAL_MS, orElse: () => undefined }
-    const healthy = await waitFor(lan.clock, options, async () => {
+    const healthy = await waitFor(lan.clock, waitOptions(lan, context), async () => {
       // The kubelets come first: until they report, the status of their pods is from before the change.
       const silent = this.#changing.size > 0 ? [] : await silentNodes(this.#baseline.nodes, alive, lan, context)
       const observed = await readAllWorkloads(lan)
+      const unserved = await this.#unserved(lan)
       if (this.#changing.size > 0) return observed
       const isFirstFault = faults.length === 0
-      faults = [...silent, ...regressions(this.#baseline, observed)]
+      faults = [...silent, ...unserved, ...regressions(this.#baseline, observed)]
       if (faults.length === 0) {
         this.#baseline = { ...this.#baseline, nodes: [], reported: [] }
         return observed
       }
       if (isFirstFault) await this.#save(lan)
-      return pending(`waiting for ${listNames(faults.map(describeFault), MAX_NAMED_IN_PROGRESS)}`)
+      return waitingFor(faults)
     })
-    if (healthy !== undefined) return healthy
+    return healthy ?? (await this.#stop(faults, lan))
+  }
+
+  async #unserved(lan: Lan): Promise<readonly Fault[]> {
+    if (movedClaims(this.#baseline).length === 0) return []
+    const kube = await lan.kube()
+    const [claims, pods] = [await kube.list('v1', 'PersistentVolumeClaim'), await kube.list('v1', 'Pod')]
+    return unservedClaims(this.#baseline, claims, pods)
+  }
+
+  async #stop(faults: readonly Fault[], lan: Lan): Promise<never> {
     this.#baseline = { ...this.#baseline, reported: faults.map(({ object }) => object) }
     await this.#save(lan)
-    throw unhealthyProblem(faults, this.#baseline.nodes, seconds)
+    throw unhealthyProblem(faults, this.#baseline.nodes, lan.spec.upgrades.drainTimeoutSeconds)
   }
 
   async #load(lan: Lan): Promise<void> {
@@ -178,6 +217,15 @@ class RollingChange {
     this.#saved = this.#saved.then(write, write)
     return this.#saved
   }
+}
+
+function waitOptions({ spec }: Lan, context: GateContext): Parameters<typeof waitFor<unknown, undefined>>[1] {
+  const withinMs = spec.upgrades.drainTimeoutSeconds * 1_000
+  return { ...context, withinMs, intervalMs: POLL_INTERVAL_MS, orElse: () => undefined }
+}
+
+function waitingFor(faults: readonly Fault[]): ReturnType<typeof pending> {
+  return pending(`waiting for ${listNames(faults.map(describeFault), MAX_NAMED_IN_PROGRESS)}`)
 }
 
 /** @throws Problem `kube.invalid-baseline` */

@@ -25,6 +25,7 @@ import { removeNode } from '../cluster/remove-node.ts'
 import { admitControlPlane } from '../cluster/admit-control-plane.ts'
 import { uncordonNode } from '../cluster/uncordon-node.ts'
 import { providerActions } from '../providers/index.ts'
+import { moveVolume } from '../cluster/volumes/move/move-volume.ts'
 import { setVolumeRetention } from '../cluster/volumes/set-retention.ts'
 import { requiringMachines } from './require-machines.ts'
 
@@ -41,6 +42,7 @@ export const actions: Actions<ClusterLan> = {
     'install-gpu-driver': installGpuDriver,
     ...distributionActions,
     'uncordon-node': uncordonNode,
+    'move-volume': moveVolume,
     'drain-node': drainNode,
     'admit-control-plane': admitControlPlane,
     'remove-node': removeNode,

@@ -39,6 +39,7 @@ export function detachedLan(lan: ClusterLan, since: Instant): ClusterLan {
       run: reject,
       download: refuse,
       upload: reject,
+      pipe: reject,
       userSession: reject,
       sshConnection: reject,
       offeredHostKey: reject,

@@ -48,6 +48,7 @@ export const TEST_OF_STEP: { readonly [K in StepKind]: string } = {
   'reset-host': 'test/unit/runner/host/reset-host.test.ts',
   'remove-deploy-key': 'test/integration/e2e/destroy.test.ts',
   'set-volume-retention': 'test/unit/runner/volumes/retention.test.ts',
+  'move-volume': 'test/unit/runner/volumes/move.test.ts',
   'record-import': 'test/unit/runner/imported/apply.test.ts',
   'forget-import': 'test/unit/runner/imported/apply.test.ts',
   'snapshot-etcd': 'test/unit/runner/backup/snapshot-etcd.test.ts',

@@ -3,11 +3,13 @@ import { tryJson } from '../../../src/core/base/json.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import { type Clocks, readClocks } from '../../../src/core/volumes/clocks.ts'
 import type { VolumeState } from '../../../src/core/volumes/facts.ts'
+import { withMoves } from '../../../src/core/volumes/move.ts'
 import { readClaim, readVolume, type VolumePatch } from '../../../src/core/volumes/objects.ts'
 import { Retention } from '../../../src/core/model/retention.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import { readRecord, writeRecord } from '../gitops/record.ts'
+import { movesIn } from './journal.ts'
 
 /** The entry of the cluster's record that holds the retention settings. */
 export const RETENTION_RECORD = 'volumes.retention'
@@ -15,9 +17,10 @@ const EPOCH_RECORD = 'volumes.epoch'
 
 /** Claims are read after volumes, so the claim of a bound volume is missing only if it was deleted. */
 export async function readVolumeState(kube: KubeApi, record?: ReadonlyMap<string, string>): Promise<VolumeState> {
-  const volumes = (await kube.list('v1', 'PersistentVolume')).map(readVolume)
-  const claims = volumes.length === 0 ? [] : (await kube.list('v1', 'PersistentVolumeClaim')).map(readClaim)
+  const listed = (await kube.list('v1', 'PersistentVolume')).map(readVolume)
   const entries = record ?? (await readRecord(kube))
+  const volumes = withMoves(listed, movesIn(entries))
+  const claims = volumes.length === 0 ? [] : (await kube.list('v1', 'PersistentVolumeClaim')).map(readClaim)
   // Unreadable settings count as none, which takes no volume's protection away. The next plan writes them again.
   const retention = Retention.safeParse(tryJson(entries.get(RETENTION_RECORD) ?? '')).data
   return { volumes, claims, retention, epoch: entries.get(EPOCH_RECORD) }

@@ -163,10 +163,12 @@ function stepDenials({ step, impact }: PlannedStep, facts: Facts, policy: Runner
   }
   for (const infrastructure of infrastructures) denials.push(...infrastructure.denials(step, facts, allow))
   const assigned = 'address' in step ? (step.address.split('/')[0] ?? '') : undefined
-  const target = 'target' in step ? step.target?.address : undefined
+  const targets = step.kind === 'move-volume' ? [step.from.target, step.to.target] : ['target' in step && step.target]
   // A host name is checked when it is resolved, and the SSH client dials only addresses.
-  const dialled = target !== undefined && /(?:^|\.)[a-z][^.]*$/.test(target) ? undefined : target
-  for (const address of [assigned, dialled])
+  const dialled = targets.flatMap((target) =>
+    !target || /(?:^|\.)[a-z][^.]*$/.test(target.address) ? [] : target.address,
+  )
+  for (const address of [assigned, ...dialled])
     if (address !== undefined && !allowedHost(address, allow.hosts)) denials.push(notListed('allow.hosts', address))
   return denials
 }

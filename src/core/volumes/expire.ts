@@ -94,6 +94,7 @@ export function whyNotPurgeable(
   { volumes, claims }: Pick<ExpiryContext, 'volumes' | 'claims'>,
 ): string | undefined {
   if (volume.mark === undefined) return 'Slipway did not retain it'
+  if (volume.movingTo !== undefined) return `it is being moved to ${volume.movingTo}`
   if (volume.deleting) return 'its PersistentVolume is being deleted'
   if (volume.phase !== 'Released' || !isReleased(volume)) return 'it is bound, or reserved for a claim'
   const claim = claims.find(({ uid, volumeName }) => uid === volume.claimRef?.uid || volumeName === volume.name)

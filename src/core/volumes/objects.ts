@@ -74,6 +74,8 @@ export interface Volume extends Binding {
   readonly claimRef: (ClaimName & { readonly uid: string | undefined }) | undefined
   /** The only node that can reach it. */
   readonly node: string | undefined
+  /** The destination of an unfinished move. `node` is then its source. */
+  readonly movingTo?: string | undefined
   readonly storage: Storage
   /** Epoch milliseconds by the API server's clock, or NaN. */
   readonly createdAt: number

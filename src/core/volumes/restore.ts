@@ -113,7 +113,8 @@ export function podsUsing({ pods, target }: RestoreState): readonly (Deletion & 
     }))
 }
 
-function mounts(pod: KubeObject, { name }: ClaimName): boolean {
+export function mounts(pod: KubeObject, { namespace, name }: ClaimName): boolean {
+  if (pod.metadata.namespace !== namespace) return false
   return listAt(pod, 'spec', 'volumes').some((one) => textAt(one, 'persistentVolumeClaim', 'claimName') === name)
 }
 
@@ -182,6 +183,8 @@ function restoreProblem(state: RestoreState, claim: Claim | undefined): ProblemF
       `it is bound to ${claimPath(holder)}${holder.deleting ? ', which is being deleted' : ''}`,
       'Only a volume whose claim is gone can be restored. A deleted claim stays until no pod uses it.',
     )
+  if (volume.movingTo !== undefined)
+    return refuse('volume.in-use', `it is being moved to ${volume.movingTo}`, 'Let that move finish first.')
   if (volume.reclaimPolicy !== 'Retain' || volume.deleting)
     return refuse('volume.purging', 'it is being deleted', 'Its data may be partly gone. Restore it from a backup.')
 

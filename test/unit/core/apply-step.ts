@@ -232,6 +232,17 @@ export function factsAfter(step: Step, facts: Facts): Facts {
       const { recorded: _, ...imported } = facts.imported ?? {}
       return { ...facts, imported }
     }
+    case 'move-volume': {
+      const isMoved = ({ name }: { readonly name: string }): boolean => name === step.volume
+      const moved = getOwn(facts.kubernetes?.nodes ?? {}, step.from.node)?.volumes?.filter(isMoved) ?? []
+      const left = withNode(facts, step.from.node, (node) => ({
+        ...node,
+        unschedulable: true,
+        drained: true,
+        volumes: (node.volumes ?? []).filter((volume) => !isMoved(volume)),
+      }))
+      return withNode(left, step.to.node, (node) => ({ ...node, volumes: [...(node.volumes ?? []), ...moved] }))
+    }
     case 'set-volume-retention':
       return withKubernetes(facts, (kubernetes) => {
         const { retention: _, ...volumes } = {

@@ -1,6 +1,14 @@
 import { defineStep } from './definition.ts'
+import type { SshTarget } from './host.ts'
 
-/** Steps that protect persistent volumes. */
+/** A node that holds a volume's directory, or is about to. */
+export interface VolumeHost {
+  readonly node: string
+  readonly target: SshTarget
+  readonly mark: string
+}
+
+/** Steps that protect and move persistent volumes. */
 export const volumeSteps = {
   /**
    * Records the settings of `storage` in the cluster and applies them to the bound volumes. A longer period also
@@ -15,6 +23,27 @@ export const volumeSteps = {
   }>({
     label: ['setting volume retention', 'volume retention set'],
     seconds: 2,
+    role: 'configure',
+  }),
+  /**
+   * Moves a local volume to another node. It cordons the source, evicts the volume's pods, copies the directory over SSH,
+   * compares checksums, and creates the PersistentVolume again for the new node. The claim stays. So does the source's
+   * directory, and the source stays cordoned.
+   */
+  'move-volume': defineStep<{
+    readonly cluster: string
+    /** The name of the PersistentVolume. */
+    readonly volume: string
+    readonly claim?: string
+    readonly from: VolumeHost
+    readonly to: VolumeHost
+    /** Delete a pod gracefully if a PodDisruptionBudget refuses its eviction. */
+    readonly deletesPods?: true
+    /** How long to wait for the pods to stop. */
+    readonly timeoutSeconds: number
+  }>({
+    label: ['moving the volume', 'volume moved'],
+    seconds: 60,
     role: 'configure',
   }),
 }
