@@ -10,6 +10,7 @@ import { isLeaving } from './node-mark.ts'
 import { kubeletAlive } from '../host/kubelet-alive.ts'
 import { assertNoLastReplica } from './volume-gate.ts'
 import { assertNoVolumeInTransit, forgetVolumesOn } from './volumes/journal.ts'
+import { assertNoVolumeLeftBehind } from './volumes/left-behind.ts'
 import { inspectionFailure, runScript } from '../host/run-script.ts'
 
 const TIMEOUT_MS = 10 * 60_000
@@ -28,6 +29,7 @@ export const removeNode: Action<'remove-node', Lan> = {
     if (!lan.spec.machines.some(({ name }) => name === planned.node))
       await assertNoLastReplica(planned.node, await lan.kube())
     await assertNoVolumeInTransit(await lan.kube(), planned.node)
+    await assertNoVolumeLeftBehind(await lan.kube(), lan.spec, planned.node)
     const step = await withOwnTarget(planned, lan, context)
     await lan.distribution.nodes.remove(step, lan, context)
     if (!lan.spec.machines.some(({ name }) => name === planned.node))

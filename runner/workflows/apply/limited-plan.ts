@@ -1,7 +1,7 @@
 import { digest } from '../../../src/core/base/canonical.ts'
 import type { Facts } from '../../../src/core/model/facts.ts'
 import { replacedFileNotes } from '../../../src/core/planner/hosts/replaced-files.ts'
-import { type Plan, finalizePlan } from '../../../src/core/model/plan.ts'
+import { type Plan, finalizePlan, moveStepId } from '../../../src/core/model/plan.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import { type Part, partOf, type PlannedStep, type StepId, hasRole } from '../../../src/core/model/step.ts'
 
@@ -86,7 +86,9 @@ function withDependencies(plan: Plan, isSelected: (step: PlannedStep) => boolean
 function partialPlan(plan: Plan, steps: readonly PlannedStep[], selection: object, summary: string): Plan {
   const touched = new Set(steps.map(({ machine }) => machine))
   const left = new Set(plan.machines.map(({ machine }) => machine).filter((name) => !touched.has(name)))
+  const moves = (plan.moves ?? []).filter((move) => steps.some(({ id }) => id === moveStepId(move)))
   return finalizePlan({
+    ...(moves.length > 0 && { moves }),
     cluster: plan.cluster,
     // The partial plan derives from the full plan, so that plan's digest stands in for the spec's.
     specDigest: digest({ whole: plan.digest, ...selection }),

@@ -154,7 +154,7 @@ async function newestJob(app: App, { repo, cluster }: ClusterDocument): Promise<
 /** Adds a user's approval to a plan. Approvals of a different plan are discarded. */
 function approve(
   before: Approval | undefined,
-  { digest, machines, destroys, repairsOnly }: StoredPlan,
+  { digest, machines, destroys, moves, repairsOnly }: StoredPlan,
   user: Approval['people'][number],
 ): Approval {
   const others = before?.plan.digest === digest ? before.people : []
@@ -162,7 +162,7 @@ function approve(
   // An earlier `/slipway destroy` stands with its time, so that a cancel after it is still found.
   const approver = own?.word !== undefined && user.word === undefined ? { ...own, at: user.at } : user
   return {
-    plan: { digest, machines, destroys, ...(repairsOnly && { repairsOnly }) },
+    plan: { digest, machines, destroys, ...(moves && { moves }), ...(repairsOnly && { repairsOnly }) },
     people: [...others.filter((other) => other !== own), approver],
   }
 }

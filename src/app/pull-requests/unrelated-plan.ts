@@ -25,5 +25,9 @@ export async function withoutUnrelatedPlan(
   const pending: PendingPlan =
     job === undefined || job.state === 'succeeded' ? { of: 'drift' } : { of: 'job', pull: job.order.pull }
   const { rootChanges: _root, unapproved: _unapproved, objections: _objections, ...own } = affected
-  return { ...own, pending, derived: { ...own.derived, plan: { ...plan, steps: [], machines: [], destroys: [] } } }
+  return {
+    ...own,
+    pending,
+    derived: { ...own.derived, plan: { ...plan, steps: [], machines: [], destroys: [], moves: [] } },
+  }
 }

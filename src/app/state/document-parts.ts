@@ -99,6 +99,21 @@ export const StoredPlan = z.object({
       copies: z.string().exactOptional(),
     }),
   ),
+  moves: z
+    .array(
+      z.object({
+        volume: z.string(),
+        claim: z.string().exactOptional(),
+        released: z.literal(true).exactOptional(),
+        from: z.string(),
+        to: z.string(),
+        group: z.string().exactOptional(),
+        budgets: z.array(z.string()).readonly().exactOptional(),
+        bytes: z.number().exactOptional(),
+      }),
+    )
+    .readonly()
+    .exactOptional(),
   notes: z.array(z.string()).exactOptional(),
 })
 

@@ -37,7 +37,7 @@ export type InboxDocument = Infer<typeof InboxDocument>
 const DeliveryDocument = z.object({ processedAt: Timestamp, outcome: z.enum(['processed', 'given-up']) })
 export type DeliveryDocument = Infer<typeof DeliveryDocument>
 
-const PlanOutline = StoredPlan.pick({ digest: true, machines: true, destroys: true, repairsOnly: true })
+const PlanOutline = StoredPlan.pick({ digest: true, machines: true, destroys: true, moves: true, repairsOnly: true })
 
 /** What a reviewer approves with a pull request: one cluster's plan at one head commit. */
 const Review = PlanOutline.extend({ factsHash: z.string().exactOptional() })
@@ -627,6 +627,7 @@ export function reviewOf(plan: Plan, factsHash: string | undefined): Review {
     digest: plan.digest,
     machines: plan.machines,
     destroys: plan.destroys,
+    ...(plan.moves && { moves: plan.moves }),
     ...(plan.repairsOnly && { repairsOnly: true }),
     ...(factsHash === undefined ? {} : { factsHash }),
   }

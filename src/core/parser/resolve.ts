@@ -84,6 +84,7 @@ export function resolve(
       ...(input.upgrades?.unattended === true && { unattended: true }),
     },
     ...resolveAccess(input.access),
+    ...(input.discardVolumes && { discardVolumes: input.discardVolumes }),
     ...(input.storage && { storage: input.storage }),
     ...resolveBackup(input.backup),
     ...(input.backup?.volumes === undefined ? {} : { volumeBackup: input.backup.volumes }),

@@ -4,10 +4,14 @@ import type { PlanContext } from '../planning/context.ts'
 import { clusterOr } from '../model/facts/observations.ts'
 
 /** Names the PodDisruptionBudgets that currently allow no eviction from a node that the plan drains. */
-export function blockedDrainNotes({ facts }: PlanContext, steps: readonly PlannedStep[]): readonly string[] {
+export function blockedDrainNotes(
+  { facts, moves = [] }: PlanContext,
+  steps: readonly PlannedStep[],
+): readonly string[] {
   const drained = new Set(steps.filter(({ step }) => hasRole(step.kind, 'drain')).map(({ machine }) => machine))
   const blocking = (clusterOr(facts, 'last-seen')?.blockingBudgets ?? []).flatMap(({ name, nodes }) => {
-    const blocked = nodes.filter((node) => drained.has(node))
+    const bypassedOn = moves.filter(({ budgets }) => budgets?.includes(name) === true).map(({ from }) => from)
+    const blocked = nodes.filter((node) => drained.has(node) && !bypassedOn.includes(node))
     return blocked.length === 0 ? [] : [`\`${name}\` (${listNames(blocked, 3)})`]
   })
   if (blocking.length === 0) return []

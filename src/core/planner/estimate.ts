@@ -1,5 +1,6 @@
 import { count } from '../base/count.ts'
 import { usesEtcd, type StepDurations, type TimedStep, medianSeconds } from './step-durations.ts'
+import { moveStepId, type Plan } from '../model/plan.ts'
 import { kindOf, type PlannedStep, stepDefinition, type StepId } from '../model/step.ts'
 
 /** How many steps may use a resource at once, by resource prefix. */
@@ -24,7 +25,11 @@ export interface Estimate {
  * Simulates a run in which each step starts as early as it can.
  * @param durations - Measurements from earlier runs. Other steps use the default of their definition.
  */
-export function estimate(plan: { readonly steps: readonly StepOutline[] }, durations: StepDurations = {}): Estimate {
+export function estimate(
+  plan: { readonly steps: readonly StepOutline[] } & Pick<Plan, 'moves'>,
+  durations: StepDurations = {},
+): Estimate {
+  const sizes = new Map(plan.moves?.map((move) => [moveStepId(move), move.bytes]))
   const runs = new Map<StepId, { readonly start: number; readonly end: number; readonly blockedBy?: StepId }>()
   const lanes = new Map<string, { end: number; id?: StepId }[]>()
   for (const step of plan.steps) {
@@ -36,7 +41,9 @@ export function estimate(plan: { readonly steps: readonly StepOutline[] }, durat
     for (const id of step.after) wait(runs.get(id)?.end ?? 0, id)
     const taken = step.uses.map((resource) => earliestLane(lanes, resource))
     for (const lane of taken) wait(lane.end, lane.id)
-    const end = start + (medianSeconds(durations, step) ?? defaultSeconds(step))
+    const bytes = sizes.get(step.id)
+    const end =
+      start + (bytes === undefined ? (medianSeconds(durations, step) ?? defaultSeconds(step)) : moveSeconds(bytes))
     for (const lane of taken) Object.assign(lane, { end, id: step.id })
     runs.set(step.id, { start, end, ...(blockedBy === undefined ? {} : { blockedBy }) })
   }
@@ -54,6 +61,11 @@ export function estimateRemaining(
   durations?: StepDurations,
 ): number {
   return estimate({ steps: steps.filter(({ id }) => !done.has(id)) }, durations).seconds
+}
+
+/** The time to stop a volume's pods, copy it over gigabit Ethernet, and start them again. */
+export function moveSeconds(bytes: number): number {
+  return 30 + bytes / 100e6
 }
 
 /** Rounds as coarsely as the estimate deserves: `less than a minute`, `about 14 minutes`, `about 2 hours`. */

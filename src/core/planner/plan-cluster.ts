@@ -4,7 +4,7 @@ import { planInitialGpuDrivers } from './gpu/plan-driver.ts'
 import type { Blueprint } from '../model/blueprint.ts'
 import { describeDetached } from '../model/detached.ts'
 import type { Facts } from '../model/facts.ts'
-import { digestSpec, finalizePlan, type Plan } from '../model/plan.ts'
+import { digestSpec, finalizePlan, moveStepId, type Plan } from '../model/plan.ts'
 import type { ProblemFields } from '../base/problem.ts'
 import { hasRole } from '../model/step.ts'
 import { rootAccessNotes } from '../policy/root-access.ts'
@@ -23,6 +23,8 @@ import { planHosts } from './host.ts'
 import { replacedFileNotes } from './hosts/replaced-files.ts'
 import { machineImpacts } from './impacts.ts'
 import { planLabels } from './labels.ts'
+import { withVolumeMoves } from './moves/decide.ts'
+import { planResumedMoves, volumeMoveNotes } from './moves/plan-moves.ts'
 import { planMounts } from './mounts.ts'
 import { planAwaitCluster, planInit, planJoins } from './nodes.ts'
 import { planNotes } from './notes.ts'
@@ -40,12 +42,14 @@ import { blockingOutages, checkAgainstLastSeen, outageFields, outageProblem, pla
 /**
  * Compares the spec with the facts and returns the steps that reconcile them. Empty facts ({@link noFacts}) give the
  * plan for a new cluster.
+ * @param reviewedMoves - Their destinations are kept as long as they are suitable.
  * @returns either a plan, or every problem that prevents one.
  */
 export function planCluster(
   spec: ClusterSpec,
   blueprint: Blueprint,
   facts: Facts,
+  reviewedMoves?: Plan['moves'],
 ): { readonly plan?: Plan; readonly problems: readonly ProblemFields[] } {
   if (facts.detached !== undefined) return { plan: detachedPlan(spec, facts.detached.since), problems: [] }
   if (spec.imported !== undefined) return planImported({ spec, blueprint, facts })
@@ -54,7 +58,8 @@ export function planCluster(
   const observed = createPlanContext(spec, blueprint, facts)
   if (spec.lifecycle === 'destroy') return planDestruction(observed)
   const outage = apiOutage(facts)
-  const context = outage === undefined ? observed : deferRemovals(observed)
+  const placed = withVolumeMoves(outage === undefined ? observed : deferRemovals(observed), reviewedMoves)
+  const { context } = placed
   const draft = new PlanDraft()
   planExpiredCertificates(context, draft)
   const renews = draft.steps.length > 0
@@ -65,7 +70,7 @@ export function planCluster(
   const found = preflight(context, draft.steps.length > 0 ? changedInstances : undefined)
   // Any other problem with a renamed machine is a consequence of the rename.
   const others = found.filter(({ where }) => !renamed.some((one) => one.where === where))
-  const problems = [...renamed, ...others, ...checkAdvisories(context)]
+  const problems = [...renamed, ...others, ...(renamed.length > 0 ? [] : placed.problems), ...checkAdvisories(context)]
   if (problems.length > 0) {
     const plan = renewalDuringOutage(context, problems)
     return plan === undefined ? { problems } : { plan, problems: [] }
@@ -83,6 +88,7 @@ export function planCluster(
 
   const distribution = distributionOf(spec)
   const transition = whileAdmitting(context, lateWorkerAddresses(context))
+  planResumedMoves(context, draft)
   planRebuilds(context, draft)
   planRemovals(context, draft, 'early')
   for (const infrastructure of infrastructures) infrastructure.plan(context, draft)
@@ -134,9 +140,11 @@ function detachedPlan(spec: ClusterSpec, since: Instant): Plan {
 
 function toPlan(context: PlanContext, draft: PlanDraft): Plan {
   const { steps } = draft
+  const moves = (context.moves ?? []).filter((move) => draft.has(moveStepId(move)))
   // These steps download software or give keys access.
   const installs = steps.some(({ step }) => hasRole(step.kind, 'prepare', 'install', 'upgrade'))
   const notes = [
+    ...volumeMoveNotes(context, moves),
     ...blockedDrainNotes(context, steps),
     ...replacedFileNotes(context.facts, steps),
     ...planNotes(context),
@@ -153,6 +161,7 @@ function toPlan(context: PlanContext, draft: PlanDraft): Plan {
     steps,
     machines: machineImpacts(context, steps),
     destroys: [...destructions(context), ...retentionLosses(context, draft)],
+    ...(moves.length === 0 ? {} : { moves }),
     ...(notes.length === 0 ? {} : { notes }),
     ...outageFields(context),
   })

@@ -13,6 +13,7 @@ import {
 import type { PlanDraft } from '../planning/draft.ts'
 import { holdsEndpoint, isReplaced, planAdmissions, planDemotions } from './control-planes/replacement.ts'
 import { admitNewMachines } from './firewall.ts'
+import { planVolumeMoves } from './moves/plan-moves.ts'
 
 const MAX_LISTED_VOLUMES = 10
 
@@ -61,6 +62,7 @@ export function planRemovals(context: PlanContext, draft: PlanDraft, phase: 'ear
 function reasonToStay(context: PlanContext, leaving: LeavingMachine): string | undefined {
   if (isReplaced(context, leaving)) return 'it hands the control plane over'
   if (holdsEndpoint(context, leaving)) return 'its address is the API endpoint in use'
+  if (context.moves?.some(({ from }) => from === leaving.name) === true) return 'its volumes have to move first'
   return undefined
 }
 
@@ -102,10 +104,10 @@ export function lateWorkerAddresses(context: PlanContext): readonly string[] {
 
 /** What is permanently lost with the leaving machines. */
 export function destructions({ leaving }: PlanContext): readonly Destruction[] {
-  return leaving.flatMap(({ instance, node }) => {
-    if (instance === undefined) return []
+  return leaving.flatMap(({ instance, node, lostVolumes = [] }) => {
+    if (instance === undefined) return lostVolumes
     const volumes = node?.volumes ?? []
-    return [{ ...instance.loss, ...(volumes.length === 0 ? {} : { volumes: listVolumes(volumes) }) }]
+    return [{ ...instance.loss, ...(volumes.length === 0 ? {} : { volumes: listVolumes(volumes) }) }, ...lostVolumes]
   })
 }
 
@@ -159,6 +161,8 @@ function planRemoval(context: PlanContext, draft: PlanDraft, leaving: LeavingMac
     // An instance is destroyed without a reset, unless the distribution has to be stopped first, or kube-vip hands over.
     const mayHoldVip = node.role === 'control-plane' && spec.endpoint.keptBy === 'kube-vip'
     const resets = instance === undefined || mayHoldVip || distributionOf(spec).removal.mustStop(node)
+    const { volumes = [] } = node
+    planVolumeMoves(context, draft, name, [...after, ...joins, ...previous])
     draft.add({
       id: `drain-node/${name}`,
       step: {
@@ -171,7 +175,7 @@ function planRemoval(context: PlanContext, draft: PlanDraft, leaving: LeavingMac
       after: [...after, ...joins, ...previous],
       machine: name,
       impact: 'drain',
-      summary: `its pods move to other nodes; data in local volumes does not${node.volumes === undefined ? '' : `: ${listVolumes(node.volumes)}`}`,
+      summary: `its pods move to other nodes${volumes.length === 0 ? '' : `; data in local volumes does not: ${listVolumes(volumes)}`}`,
     })
     draft.add({
       id: `remove-node/${name}`,

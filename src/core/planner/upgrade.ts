@@ -134,8 +134,8 @@ export function planDrain(context: PlanContext, draft: PlanDraft, view: MachineV
     })
 }
 
-export function planUncordon({ spec }: PlanContext, draft: PlanDraft, { machine }: MachineView): StepId {
-  const id = `uncordon-node/${machine.name}`
+export function planUncordon({ spec }: PlanContext, draft: PlanDraft, { machine }: MachineView, suffix = ''): StepId {
+  const id = `uncordon-node/${machine.name}${suffix}`
   draft.add({
     id,
     step: {

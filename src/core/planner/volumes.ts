@@ -1,5 +1,6 @@
 import { canonical, digest } from '../base/canonical.ts'
 import { getOwn } from '../base/records.ts'
+import type { LocalVolume } from '../model/facts.ts'
 import type { Destruction } from '../model/plan.ts'
 import { classesOf } from '../gitops/storage-class.ts'
 import { desiredRetention, weakenings } from '../model/retention.ts'
@@ -33,7 +34,10 @@ export function retentionLosses(
   { spec, facts, leaving = [] }: ClusterContext & Partial<Pick<PlanContext, 'leaving'>>,
   draft: PlanDraft,
 ): readonly Destruction[] {
-  const { retention: current, retainedByNode = {} } = clusterOr(facts, 'as-new')?.volumes ?? {}
+  const { volumes, localPath } = clusterOr(facts, 'as-new') ?? {}
+  const { retention: current, retainedByNode = {} } = volumes ?? {}
+  // A local-path volume either moves, or is among the machine's lost volumes.
+  const stays = ({ name }: LocalVolume): boolean => localPath?.volumes.some((one) => one.name === name) !== true
   const desired = desiredRetention(spec)
   const weaker = draft.ids('set-volume-retention').length === 0 ? [] : weakenings(current, desired)
   const settings: Destruction = {
@@ -47,7 +51,7 @@ export function retentionLosses(
   return [
     ...(weaker.length === 0 ? [] : [settings]),
     ...hosts.flatMap(({ name: machine }) =>
-      (getOwn(retainedByNode, machine) ?? []).map(({ name, claim, size }): Destruction => ({
+      (getOwn(retainedByNode, machine) ?? []).filter(stays).map(({ name, claim, size }): Destruction => ({
         kind: 'volume',
         name: claim ?? name,
         fingerprint: digest({ machine, volume: name }),

@@ -6,7 +6,7 @@ import type { StepRole } from '../model/steps/definition.ts'
 type ReviewedDestruction = Pick<Destruction, 'kind' | 'name'> & { readonly fingerprint?: string }
 
 /** The parts of a reviewed plan that a later plan is compared with. */
-interface ReviewedPlan extends Pick<Plan, 'machines' | 'repairsOnly'> {
+interface ReviewedPlan extends Pick<Plan, 'machines' | 'moves' | 'repairsOnly'> {
   readonly destroys: readonly ReviewedDestruction[]
 }
 
@@ -14,7 +14,7 @@ const identify = ({ kind, name, fingerprint = '' }: ReviewedDestruction): string
 
 /**
  * Lists the ways in which `now` is riskier than `reviewed`, one line each: additional destruction, more disruptive
- * impacts and machines that leave. Empty if there are none.
+ * impacts, machines that leave and volumes that move differently. Empty if there are none.
  */
 export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] {
   const approved = new Set(reviewed.destroys.map(identify))
@@ -24,6 +24,13 @@ export function addedRisk(reviewed: ReviewedPlan, now: Plan): readonly string[] 
     .map(({ kind, name, detail }) => (kind === 'retention' ? detail : `${kind} ${name} would be destroyed: ${detail}`))
   if (reviewed.repairsOnly === true && now.repairsOnly !== true && now.steps.length > 0)
     risks.push('only repairs were reviewed, because of an outage')
+  // The reviewed steps would not move such a volume, and would destroy it with its machine.
+  for (const { volume, claim = volume, to, budgets = [] } of now.moves ?? []) {
+    const before = reviewed.moves?.find((move) => move.volume === volume)
+    if (before?.to !== to) risks.push(`volume ${claim} would move to ${to}`)
+    else if (budgets.some((budget) => before.budgets?.includes(budget) !== true))
+      risks.push(`the move of ${claim} would bypass a PodDisruptionBudget`)
+  }
   for (const machine of now.machines) {
     const before = reviewedMachines.get(machine.machine)
     if (IMPACTS.indexOf(machine.impact) > IMPACTS.indexOf(approvedImpact(before)))

@@ -73,6 +73,8 @@ function describeChanges(plan: HeadlinePlan, beyond: BeyondPlan): string {
     parts.push(`${subject(leaving)} ${leaving === 1 ? 'leaves' : 'leave'}${andDestroyed}`)
   const phrases = parts.filter((part) => part !== '')
   if (phrases.length === 0 && !areSame) phrases.push('cluster-level changes only')
+  const moved = plan.moves?.length ?? 0
+  if (moved > 0) phrases.push(`${count(moved, 'volume')} ${moved === 1 ? 'moves' : 'move'}`)
   const volumes = plan.destroys.filter(({ kind }) => kind === 'volume').length
   if (volumes > 0) phrases.push(`${count(volumes, 'volume')} ${volumes === 1 ? 'is' : 'are'} lost`)
   if (plan.destroys.some(({ kind }) => kind === 'retention')) phrases.push('volume retention is weakened')

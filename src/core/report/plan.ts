@@ -22,6 +22,7 @@ import {
   type PlanView,
 } from './plan-summary.ts'
 import { manifestsHeadline, reportObjects } from './manifests.ts'
+import { afterMoves, movesSection } from './moves.ts'
 import { inspectionSection, type NewHostsReport, uninspectedWarnings } from './previews/new-hosts.ts'
 import { previewSection } from './previews/preview.ts'
 import { problemList } from './problem.ts'
@@ -235,6 +236,7 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     title,
     ...destroys(plan),
     input.rebuilds ? rebuildSection(cluster) : '',
+    movesSection(plan.moves ?? []),
     rootSection(input.rootChanges ?? []),
     input.newHosts ? inspectionSection(input.newHosts) : '',
     ...(input.denied ?? []).map(denialSection),
@@ -287,7 +289,7 @@ function destroys(plan: PlanView): readonly string[] {
   return plan.destroys.map((loss) =>
     loss.kind === 'retention'
       ? `**Weakens volume retention: ${plainText(loss.detail)}. Volumes that are already released keep their expiry.**`
-      : `**Destroys ${inlineCode(loss.name)}: ${plainText(describeLoss(loss))}. Its data is permanently lost.**`,
+      : `**Destroys ${inlineCode(loss.name)}: ${plainText(describeLoss(loss))}${afterMoves(loss, plan, inlineCode)}. Its ${afterMoves(loss, plan, inlineCode) === '' ? '' : 'other '}data is permanently lost.**`,
   )
 }
 

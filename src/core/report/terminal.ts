@@ -2,6 +2,7 @@ import { count } from '../base/count.ts'
 import { estimate, formatEstimate } from '../planner/estimate.ts'
 import type { FileProblem, ProblemFields } from '../base/problem.ts'
 import { visible } from './escape.ts'
+import { afterMoves, bypassedBudgets, MOVE_COLUMNS, moveRows } from './moves.ts'
 import { type BeyondPlan, clusterChange, headline, impactLabel, describeLoss, type PlanView } from './plan-summary.ts'
 
 /** Renders a plan as aligned plain text, one line per machine. With `steps`, it also lists every step. */
@@ -10,8 +11,11 @@ export function terminalPlan(plan: PlanView, options: { readonly steps: boolean 
   for (const loss of plan.destroys)
     lines.push(
       '',
-      `  ! ${loss.kind === 'retention' ? 'weakens volume retention' : `destroys ${visible(loss.name)}`}: ${visible(describeLoss(loss))}`,
+      `  ! ${loss.kind === 'retention' ? 'weakens volume retention' : `destroys ${visible(loss.name)}`}: ${visible(describeLoss(loss))}${afterMoves(loss, plan, visible)}`,
     )
+  const { moves = [] } = plan
+  if (moves.length > 0) lines.push('', ...columns([MOVE_COLUMNS, ...moveRows(moves, visible)]))
+  for (const sentence of bypassedBudgets(moves, visible)) lines.push('', `  ! ${sentence}`)
   for (const note of plan.notes ?? []) lines.push('', `  · ${visible(note)}.`)
   if (plan.steps.length === 0) return `${lines.join('\n')}\n`
   lines.push('')

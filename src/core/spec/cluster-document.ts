@@ -9,7 +9,7 @@ import { ignoredMetadata } from './document/metadata.ts'
 import { mirrors } from './document/mirrors.ts'
 import { endpoint, network } from './document/network.ts'
 import { access, backup, upgrades } from './document/operations.ts'
-import { storage } from './document/storage.ts'
+import { discardVolumes, storage } from './document/storage.ts'
 import { dnsLabel } from './notation.ts'
 import { imported } from './document/imported.ts'
 
@@ -34,6 +34,7 @@ const builtFields = (components: z.ZodType<ComponentSettings>) => ({
   egress,
   access,
   storage,
+  discardVolumes,
   backup,
   upgrades,
 })

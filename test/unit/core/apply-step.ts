@@ -241,7 +241,17 @@ export function factsAfter(step: Step, facts: Facts): Facts {
         drained: true,
         volumes: (node.volumes ?? []).filter((volume) => !isMoved(volume)),
       }))
-      return withNode(left, step.to.node, (node) => ({ ...node, volumes: [...(node.volumes ?? []), ...moved] }))
+      const arrived = withNode(left, step.to.node, (node) => ({
+        ...node,
+        volumes: [...(node.volumes ?? []), ...moved],
+      }))
+      return withKubernetes(arrived, ({ localPath, ...kubernetes }) => {
+        if (localPath === undefined) return kubernetes
+        const volumes = localPath.volumes.map((volume) =>
+          isMoved(volume) ? { ...volume, node: step.to.node, movingTo: undefined } : volume,
+        )
+        return { ...kubernetes, localPath: { ...localPath, volumes } }
+      })
     }
     case 'set-volume-retention':
       return withKubernetes(facts, (kubernetes) => {

@@ -102,7 +102,7 @@ describe('the plan comment', () => {
     const { 'w-3': _, ...machines } = full.machines
     const nodes = { ...full.kubernetes!.nodes }
     nodes['w-3'] = { ...nodes['w-3']!, volumes: [{ name: 'pvc-1', claim: 'postgresql/data-0', size: '20Gi' }] }
-    const kubernetes = { ...full.kubernetes!, nodes }
+    const kubernetes = { ...full.kubernetes!, nodes, localPath: { volumes: [], pods: [], newestNodes: [] } }
     const facts = {
       ...full,
       kubernetes,

@@ -6,6 +6,7 @@ import { addresses } from './addresses.ts'
 import { apps } from './apps.ts'
 import { backup } from './backup.ts'
 import { combinations } from './combinations.ts'
+import { discardVolumes } from './discard-volumes.ts'
 import { disks } from './disks.ts'
 import { endpoint, endpointAlias } from './endpoint.ts'
 import { featureGates } from './feature-gates.ts'
@@ -33,6 +34,7 @@ export const checks = (components: Check): readonly Check[] => [
   combinations,
   components,
   disks,
+  discardVolumes,
   gpus,
   access,
   backup,

@@ -9,6 +9,7 @@ import { type LocalPathFacts, type MovableVolume, usedBytes } from '../../model/
 import { observeCluster } from '../../model/facts/observations.ts'
 import type { Destruction, VolumeMove } from '../../model/plan.ts'
 import type { LeavingMachine, PlanContext } from '../../planning/context.ts'
+import { isDiscarded, labelOf } from '../../volumes/placement/movable.ts'
 import { groupByPod, type MoveRequest, placeVolumes } from '../../volumes/placement/place.ts'
 import { destinationsFor } from './destinations.ts'
 
@@ -83,13 +84,10 @@ export function moveRequest(
   }
 }
 
-export const labelOf = ({ name, claim }: Pick<MovableVolume, 'name' | 'claim'>): string => claim ?? name
-
 /** A move that has started is completed if it can be, whatever the spec says since. */
 function isLost({ spec }: PlanContext, local: LocalPathFacts, machine: LeavingMachine, volume: MovableVolume): boolean {
   if (volume.movingTo !== undefined && whyUnreadable(machine) === undefined) return false
-  const listed = getOwn(spec.discardVolumes ?? {}, machine.name) ?? []
-  return isGone(local, machine) || listed === 'all' || listed.includes(labelOf(volume)) || listed.includes(volume.name)
+  return isGone(local, machine) || isDiscarded(spec, volume)
 }
 
 function isGone({ goneNodes = [] }: LocalPathFacts, { name, instance, target }: LeavingMachine): boolean {

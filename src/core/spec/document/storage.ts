@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { daysSpelling } from '../normalize/amounts.ts'
 import { spelled, textSpelling } from '../normalize/spelling.ts'
-import { objectName } from '../notation.ts'
+import { dnsLabel, objectName } from '../notation.ts'
 
 const PERIOD = 'must be a number of days such as 7d, or off'
 const offSpelling = textSpelling(/^(?:Off|OFF|false|0d)$/, () => 'off')
@@ -24,3 +24,12 @@ export const storage = z
   })
   .optional()
   .describe('Protection of persistent volumes.')
+
+const CLAIMS = 'must be `all`, or a list of claims such as [media/cache]'
+
+export const discardVolumes = z
+  .record(dnsLabel, z.union([z.literal('all'), z.array(z.string().max(320)).max(100)], { error: CLAIMS }))
+  .optional()
+  .describe(
+    'The local-path volumes to lose instead of moving them, by the name of a machine that you remove: `all`, or a list of `namespace/claim`. Needs deletion approval. See [Replace a machine](../how-to/replace-a-machine.md).',
+  )

@@ -1,7 +1,9 @@
 import { byCodeUnit } from '../../base/order.ts'
-import { textAt } from '../../base/records.ts'
+import { getOwn } from '../../base/records.ts'
 import type { MovableVolume } from '../../model/facts/local-path.ts'
+import type { ClusterSpec } from '../../spec/cluster-spec.ts'
 import type { VolumeState } from '../facts.ts'
+import { directoryOf } from '../move.ts'
 import { claimOf, claimPath, isReleased } from '../objects.ts'
 
 /** Slipway's component, and the provisioner that K3s bundles. */
@@ -11,12 +13,32 @@ const PROVISIONERS: ReadonlySet<string | undefined> = new Set(['slipway.dev/loca
 export function movableVolumes({ volumes, claims }: VolumeState): readonly MovableVolume[] {
   return volumes
     .flatMap((volume): readonly MovableVolume[] => {
-      const { name, node, claimRef, provisioner, reclaimPolicy, storage } = volume
-      const path = textAt(JSON.parse(storage.source), 'path')
-      if (node === undefined || !PROVISIONERS.has(provisioner) || !/^\/.+$/.test(path)) return []
+      const { name, node, movingTo, claimRef, provisioner, reclaimPolicy } = volume
+      const path = directoryOf(volume)
+      if (node === undefined || !PROVISIONERS.has(provisioner) || path === '') return []
       const released = isReleased(volume)
-      if ((released && reclaimPolicy !== 'Retain') || claimOf(volume, claims)?.ephemeral === true) return []
-      return [{ name, ...(claimRef && { claim: claimPath(claimRef) }), ...(released && { released }), node, path }]
+      const isDisposable = (released && reclaimPolicy !== 'Retain') || claimOf(volume, claims)?.ephemeral === true
+      if (isDisposable && movingTo === undefined) return []
+      return [
+        {
+          name,
+          ...(claimRef && { claim: claimPath(claimRef) }),
+          ...(released && { released }),
+          node,
+          path,
+          ...(movingTo !== undefined && { movingTo }),
+        },
+      ]
     })
     .sort((a, b) => byCodeUnit(a.name, b.name))
+}
+
+export function labelOf({ name, claim }: MovableVolume): string {
+  return claim ?? name
+}
+
+/** True if the spec asks to lose the volume with its machine. */
+export function isDiscarded({ discardVolumes = {} }: ClusterSpec, volume: MovableVolume): boolean {
+  const listed = getOwn(discardVolumes, volume.node) ?? []
+  return listed === 'all' || listed.includes(labelOf(volume)) || listed.includes(volume.name)
 }

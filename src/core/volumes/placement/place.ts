@@ -12,6 +12,7 @@ import {
   type VolumeUsage,
 } from '../../model/facts/local-path.ts'
 import type { VolumeMove } from '../../model/plan.ts'
+import { labelOf } from './movable.ts'
 import { tolerates } from './pods.ts'
 import { meets } from './requirements.ts'
 
@@ -67,7 +68,7 @@ export function placeVolumes(facts: LocalPathFacts, requests: readonly MoveReque
     const reasons = destinations.map((node) => whyUnsuitable({ facts, request, pods, moves, node }))
     const to = resumed ?? destinations[reasons.indexOf(undefined)]?.name
     const blocked = resumed === undefined ? pods.find(({ obstacle }) => obstacle !== undefined) : undefined
-    const cannotMove = `${listNames(volumes.map(({ name, claim }) => claim ?? name))} cannot move from ${from}`
+    const cannotMove = `${listNames(volumes.map(labelOf))} cannot move from ${from}`
     if (blocked?.obstacle !== undefined) {
       const [reason, remedy] = OBSTACLES[blocked.obstacle]
       const what = `${cannotMove}: the pod ${blocked.name} ${reason}`
@@ -142,7 +143,7 @@ function podMismatch({ facts, request, moves, node }: Candidate, pod: VolumePod)
     (one) =>
       pod.volumes.includes(one.name) && !request.volumes.includes(one) && (one.movingTo ?? one.node) !== node.name,
   )
-  if (apart !== undefined) return `does not get ${apart.claim ?? apart.name}, which ${pod.name} mounts too`
+  if (apart !== undefined) return `does not get ${labelOf(apart)}, which ${pod.name} mounts too`
   const isRepelled = pod.avoids.some(({ topologyKey, node: current, volume }) => {
     const at = moves.find((move) => move.volume === volume)?.to ?? current
     const other = request.destinations.find(({ name }) => name === at)
@@ -160,7 +161,7 @@ function lackOfRoom({ facts, request, moves, node }: Candidate): string | undefi
       : (moves.find((move) => move.volume === volume.name && move.to === node.name)?.bytes ?? 0)
   for (const volume of request.volumes) {
     const disk = node.diskFor(volume)
-    if (disk === 'missing') return `has no additional disk for ${volume.claim ?? volume.name}`
+    if (disk === 'missing') return `has no additional disk for ${labelOf(volume)}`
     if (disk === 'unknown') continue
     const sharing = facts.volumes.filter((other) => {
       const theirs = node.diskFor(other)

@@ -5,6 +5,7 @@ import type { KubeObject } from '../../../../src/core/model/component.ts'
 import { type Facts, type NodeFacts, noFacts } from '../../../../src/core/model/facts.ts'
 import type { BuiltSpec } from '../../../../src/core/spec/cluster-spec.ts'
 import { localVolumes, volumeFacts } from '../../../../src/core/volumes/facts.ts'
+import { type Move, withMoves } from '../../../../src/core/volumes/move.ts'
 import { readClaim, readVolume } from '../../../../src/core/volumes/objects.ts'
 import { applied, planOf } from '../plan-spec.ts'
 
@@ -49,15 +50,17 @@ interface Observed {
   readonly free?: Readonly<Record<string, number>>
   readonly nodes?: Readonly<Record<string, Partial<NodeFacts>>>
   readonly unreachable?: string
+  /** The journal of interrupted moves. */
+  readonly moves?: readonly Move[]
 }
 
 /** The machines of the spec joined in its order. */
 export async function running(spec: BuiltSpec, observed: Observed): Promise<Facts> {
-  const { objects, sizes = {}, free = {}, nodes = {}, unreachable } = observed
+  const { objects, sizes = {}, free = {}, nodes = {}, unreachable, moves = [] } = observed
   const facts = applied(planOf(spec), noFacts('home'))
   const ofKind = (kind: string) => objects.filter((one) => one.kind === kind)
   const state = {
-    volumes: ofKind('PersistentVolume').map(readVolume),
+    volumes: withMoves(ofKind('PersistentVolume').map(readVolume), moves),
     claims: ofKind('PersistentVolumeClaim').map(readClaim),
     retention: facts.kubernetes?.volumes?.retention,
     epoch: undefined,

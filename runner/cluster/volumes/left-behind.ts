@@ -1,0 +1,27 @@
+import { listNames } from '../../../src/core/base/name-list.ts'
+import { Problem } from '../../../src/core/base/problem.ts'
+import { conditionOf } from '../../../src/core/model/conditions.ts'
+import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
+import { isDiscarded, labelOf, movableVolumes } from '../../../src/core/volumes/placement/movable.ts'
+import type { KubeApi } from '../../clients/kube-api.ts'
+import { readVolumeState } from './state.ts'
+
+/**
+ * A volume can be provisioned on a leaving node until it is cordoned, which is long after the plan was checked.
+ * @throws Problem `volume.left-behind`
+ */
+export async function assertNoVolumeLeftBehind(kube: KubeApi, spec: ClusterSpec, name: string): Promise<void> {
+  if (spec.machines.some((machine) => machine.name === name)) return
+  const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name })
+  if (node === undefined || conditionOf(node, 'Ready')?.status !== 'True') return
+  const left = movableVolumes(await readVolumeState(kube)).filter((one) => one.node === name && !isDiscarded(spec, one))
+  if (left.length === 0) return
+  throw new Problem({
+    code: 'volume.left-behind',
+    what: `${name} was not removed, because it holds volumes that the plan did not move: ${listNames(left.map(labelOf))}`,
+    where: name,
+    remedy: 'A new plan moves them.',
+    next: 'plan-and-apply',
+    retry: 'later',
+  })
+}
