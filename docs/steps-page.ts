@@ -10,6 +10,7 @@ const FAMILIES = {
   kubeadm: 'kubeadm',
   k3s: 'K3s',
   node: 'Nodes',
+  endpoint: 'Moving the API endpoint',
   imported: 'Imported clusters',
   gitops: 'Network and GitOps',
   volumes: 'Volumes',

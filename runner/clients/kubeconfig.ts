@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { Problem } from '../../src/core/base/problem.ts'
 import { tryYaml } from '../../src/core/base/yaml-documents.ts'
+import { type ClusterEndpoint, formatEndpoint, parseEndpoint } from '../../src/core/model/steps/endpoint.ts'
 
 /** The server, CA and client certificate from a kubeconfig. */
 export interface Kubeconfig {
@@ -54,6 +55,22 @@ export function readKubeconfig(text: string): Kubeconfig {
     ca: cluster['certificate-authority-data'],
     clientCertificate: { cert: user['client-certificate-data'], key: user['client-key-data'] },
   }
+}
+
+/** The API endpoint that an admin kubeconfig names. */
+export function endpointOf(kubeconfig: string): ClusterEndpoint {
+  const { hostname, port } = new URL(readKubeconfig(kubeconfig).server)
+  return parseEndpoint(`${hostname}:${port === '' ? 443 : port}`)
+}
+
+/** Replaces the server URL in a kubeconfig. */
+export function withServerUrl(kubeconfig: string, server: string): string {
+  return kubeconfig.replace(/^(\s*server:\s*).*$/m, `$1${server}`)
+}
+
+/** The endpoint as a kubeconfig server URL, such as `https://10.4.0.10:6443`. */
+export function endpointUrl(endpoint: ClusterEndpoint): string {
+  return `https://${formatEndpoint(endpoint)}`
 }
 
 function describeIssue(issue: z.core.$ZodIssue): string {

@@ -4,6 +4,7 @@ import { splitFlag } from '../../src/core/settings/access.ts'
 import { gatesFlag } from '../../src/core/catalog/feature-gates.ts'
 import { yamlDocument } from '../../src/core/gitops/manifest.ts'
 import type { GateFlags } from '../../src/core/model/facts.ts'
+import { type ClusterEndpoint, formatEndpoint } from '../../src/core/model/steps/endpoint.ts'
 import { Problem } from '../../src/core/base/problem.ts'
 import { tryYaml } from '../../src/core/base/yaml-documents.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
@@ -17,6 +18,7 @@ export const OIDC_RECORD = 'oidc'
 
 const CLUSTER = { name: 'kubeadm-config', key: 'ClusterConfiguration' } as const
 const PROXY = { name: 'kube-proxy', key: 'config.conf' } as const
+export const KUBEADM_CONFIG = configMap(CLUSTER.name)
 const CONTROL_PLANE = ['apiServer', 'controllerManager', 'scheduler'] as const
 
 /** The value of a flag in a component's section of the ClusterConfiguration. */
@@ -81,6 +83,23 @@ export async function writeStoredOidc(kube: KubeApi, flags: readonly string[]): 
 
 function isOidcArgument({ name }: Document): boolean {
   return typeof name === 'string' && name.startsWith('oidc-')
+}
+
+/** The patch of {@link KUBEADM_CONFIG} that sets the endpoint and adds certificate names, unless it has them. */
+export async function endpointPatch(
+  kube: KubeApi,
+  endpoint: ClusterEndpoint,
+  names: readonly string[],
+): Promise<Document | undefined> {
+  const cluster = await read(kube, CLUSTER)
+  if (cluster === undefined) throw unreadable(CLUSTER.name)
+  const section = isRecord(cluster['apiServer']) ? cluster['apiServer'] : {}
+  const stored: readonly unknown[] = Array.isArray(section['certSANs']) ? section['certSANs'] : []
+  const missing = names.filter((name) => !stored.includes(name))
+  const controlPlaneEndpoint = formatEndpoint(endpoint)
+  if (cluster['controlPlaneEndpoint'] === controlPlaneEndpoint && missing.length === 0) return undefined
+  const apiServer = { ...section, certSANs: [...stored, ...missing] }
+  return { data: { [CLUSTER.key]: yamlDocument({ ...cluster, controlPlaneEndpoint, apiServer }) } }
 }
 
 type Location = typeof CLUSTER | typeof PROXY

@@ -1,6 +1,7 @@
 import { isRecord } from '../../src/core/base/records.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
 import type { KubernetesFacts } from '../../src/core/model/facts.ts'
+import { formatEndpoint, parseEndpoint } from '../../src/core/model/steps/endpoint.ts'
 import { KUBELET_PODS, NODE_PREFIX } from '../../src/core/catalog/kubelet.ts'
 import { formatSubnet, parseSubnet, rangeOf, subnetOf } from '../../src/core/base/ipv4.ts'
 import { tryYaml } from '../../src/core/base/yaml-documents.ts'
@@ -63,7 +64,9 @@ function fromKubeadm(cluster: Document, kubelet: Document = {}, proxy: Document 
   const networking = isRecord(cluster['networking']) ? cluster['networking'] : {}
   const names = isRecord(cluster['apiServer']) ? cluster['apiServer']['certSANs'] : undefined
   const { kind, maxPods = KUBELET_PODS, featureGates } = kubelet
+  const endpoint = text(cluster['controlPlaneEndpoint'])
   return withoutUndefined({
+    endpoint: endpoint && formatEndpoint(parseEndpoint(endpoint)),
     pods: text(networking['podSubnet']),
     services: text(networking['serviceSubnet']),
     dnsDomain: text(networking['dnsDomain']),

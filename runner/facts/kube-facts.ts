@@ -10,7 +10,9 @@ import { CHANGING, readRecord } from '../cluster/gitops/record.ts'
 import { GATES_RECORD, OIDC_RECORD, readStoredGates, readStoredOidc } from '../cluster/kubeadm-config.ts'
 import { DRAINED_ANNOTATION, isLeaving, isManagedNode, managedOf, taintsOf } from '../cluster/node-mark.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
-import { readKubeconfig } from '../clients/kubeconfig.ts'
+import { endpointOf } from '../clients/kubeconfig.ts'
+import { recordedEndpoints } from '../cluster/endpoint/move.ts'
+import { formatEndpoint } from '../../src/core/model/steps/endpoint.ts'
 import type { ClusterLan, Lan } from '../lan/lan.ts'
 import { cniVersion } from '../cluster/cni-version.ts'
 import { budgetFacts } from './budget-facts.ts'
@@ -27,6 +29,8 @@ const MAX_ADDRESS = 63
 const MAX_BACKEND = 63
 const MAX_LABELS = 200
 const MAX_TAINTS = 100
+const MAX_ENDPOINT = 260
+const MAX_ENDPOINTS = 20
 /** The kubelet reports these as taints. */
 const PRESSURES = ['memory', 'disk', 'pid'] as const
 const DIGEST = /^[0-9a-f]{64}$/
@@ -47,7 +51,7 @@ export async function kubeFacts(
     kubernetes: {
       ...(await commonFacts(kube, record, nodes, { controlPlanes, volumeState })),
       ...(await localPathFacts(kube, volumeState, nodes)),
-      made: { ...(await immutableSettings(kube, nodes)), ...endpointOf(lan) },
+      ...withEndpoints(await immutableSettings(kube, nodes), record, lan),
       ...(await cniVersion(kube, lan.spec.network.cni.kind)),
       ...(await dumpFacts(kube, lan)),
       ...(await budgetFacts(kube)),
@@ -109,12 +113,19 @@ async function managedOidc(kube: KubeApi, state: string | undefined): Promise<Pi
   return { oidc: { stored: await readStoredOidc(kube), ...(state === CHANGING ? { interrupted: true } : {}) } }
 }
 
-/** The API endpoint that all nodes use. */
-function endpointOf({ keys }: ClusterLan): { readonly endpoint?: string } {
+/** Takes the endpoint from the runner's kubeconfig, and lists any other that the cluster itself names. */
+function withEndpoints(
+  settings: NonNullable<KubernetesFacts['made']>,
+  record: ReadonlyMap<string, string>,
+  { keys }: ClusterLan,
+): Pick<KubernetesFacts, 'made' | 'endpointsInUse'> {
   const kubeconfig = keys.kubeconfig()
-  if (kubeconfig === undefined) return {}
-  const { hostname, port } = new URL(readKubeconfig(kubeconfig).server)
-  return { endpoint: `${hostname}:${port === '' ? 443 : port}` }
+  if (kubeconfig === undefined) return { made: settings }
+  const endpoint = formatEndpoint(endpointOf(kubeconfig))
+  const others = [...new Set([...recordedEndpoints(record), settings.endpoint ?? endpoint])]
+    .filter((other) => other !== endpoint && other.length <= MAX_ENDPOINT)
+    .slice(0, MAX_ENDPOINTS)
+  return { made: { ...settings, endpoint }, ...(others.length > 0 && { endpointsInUse: others }) }
 }
 
 async function apiOf(lan: ClusterLan): Promise<KubeApi | undefined> {

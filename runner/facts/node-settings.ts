@@ -1,8 +1,10 @@
+import { isIPv4 } from 'node:net'
 import { STATIC_PODS } from '../../src/core/catalog/static-pods.ts'
 import type { GateFlags, HostFacts } from '../../src/core/model/facts.ts'
 
 const MAX_FLAG = 20_000
 const MAX_PATH = 253
+const MAX_VIRTUAL_IPS = 20
 
 /** Parses the output of feature-gates.sh. The last line for a pod counts. */
 export function parseGateFlags(stdout: string): GateFlags {
@@ -25,10 +27,11 @@ export function parseOidcFlags(stdout: string): string {
     .slice(0, MAX_FLAG)
 }
 
-/** The feature gates, OIDC flags and containerd directories in the output of host-facts.sh. */
-export function nodeSettings(stdout: string): Pick<HostFacts, 'featureGates' | 'oidc' | 'containerd'> {
+/** The feature gates, OIDC flags, virtual IPs and containerd directories in the output of host-facts.sh. */
+export function nodeSettings(stdout: string): Pick<HostFacts, 'featureGates' | 'oidc' | 'virtualIps' | 'containerd'> {
   const featureGates = parseGateFlags(stdout)
   const oidc = parseOidcFlags(stdout)
+  const virtualIps = (/^virtual-ips=(.*)$/m.exec(stdout)?.[1] ?? '').split(/[^\d.]+/).filter(isIPv4)
   const storageDir = /^containerd\.root=(.+)$/m.exec(stdout)?.[1]?.slice(0, MAX_PATH)
   const stateDir = /^containerd\.state=(.+)$/m.exec(stdout)?.[1]?.slice(0, MAX_PATH)
   const containerd = {
@@ -39,6 +42,7 @@ export function nodeSettings(stdout: string): Pick<HostFacts, 'featureGates' | '
   return {
     ...(Object.keys(featureGates).length === 0 ? {} : { featureGates }),
     ...(oidc === '' ? {} : { oidc }),
+    ...(virtualIps.length === 0 ? {} : { virtualIps: virtualIps.slice(0, MAX_VIRTUAL_IPS) }),
     ...(Object.keys(containerd).length === 0 ? {} : { containerd }),
   }
 }

@@ -49,6 +49,8 @@ export interface EtcdGates<Lan> {
 }
 
 export interface NodeLifecycle<Lan> {
+  /** The command that runs kubectl with the kubelet's credentials on any node. */
+  readonly kubectl: string
   /** Runs host preparation, with quorum and readiness checks if preparation can restart the node. */
   guardPreparation(
     step: Step<'prepare-host'>,

@@ -69,9 +69,10 @@ export interface CommonLan extends Pick<Facts, 'hostAddresses' | 'detached'> {
   readonly runner?: string | undefined
   /**
    * A Kubernetes client with the admin credentials from the keystore, or with an imported cluster's kubeconfig.
+   * @param server - Another URL of the same cluster, if Slipway built it.
    * @throws Problem `kube.no-credentials` if none are stored.
    */
-  kube(): Promise<KubeApi>
+  kube(server?: string): Promise<KubeApi>
   readonly sources: Sources
   readonly keys: LanKeys
   readonly backups: BackupDirectory

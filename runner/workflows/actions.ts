@@ -19,6 +19,8 @@ import { resetHost } from '../host/reset-host.ts'
 import { updatePackages } from '../host/update-packages.ts'
 import { awaitCluster } from '../cluster/await-cluster.ts'
 import { drainNode } from '../cluster/drain-node.ts'
+import { awaitEndpoint } from '../cluster/endpoint/await-endpoint.ts'
+import { beginEndpointMove, finishEndpointMove } from '../cluster/endpoint/move.ts'
 import { labelNode } from '../cluster/label-node.ts'
 import { forgetImport, recordImport } from '../cluster/imported/record-import.ts'
 import { removeNode } from '../cluster/remove-node.ts'
@@ -48,6 +50,9 @@ export const actions: Actions<ClusterLan> = {
     'remove-node': removeNode,
     'label-node': labelNode,
     'await-mig': awaitMig,
+    'begin-endpoint-move': beginEndpointMove,
+    'await-endpoint': awaitEndpoint,
+    'finish-endpoint-move': finishEndpointMove,
     'snapshot-etcd': snapshotEtcd,
     'renew-certificates': renewCertificates,
     'reset-host': resetHost,

@@ -14,7 +14,7 @@ import { s3Buckets } from '../clients/buckets.ts'
 import { openRoutes } from '../clients/routes.ts'
 import { agentSocket } from '../clients/ssh/agent.ts'
 import { clusterDirectory, deployKeyFile, fileLanKeys } from '../state/file-keys.ts'
-import type { KubeApi } from '../clients/kube-api.ts'
+import { adminClients } from '../clients/kube/admin-clients.ts'
 import type { ClusterLan, CommonLan, LanFor } from '../lan/lan.ts'
 import type { Closable, Connector } from '../lan/connector.ts'
 import { fetchedSources } from '../clients/source-fetch.ts'
@@ -159,7 +159,7 @@ export async function openClients(
 
   const remote = sshRemote(routes.ssh, identity, sudoWith(config.sudo))
   const providerClients = new Map<string, Closable<unknown>>()
-  let cluster: { readonly kubeconfig: string; readonly api: KubeApi } | undefined
+  const kubeClients = adminClients(spec, routes.kubernetes, clock)
   return {
     ...common,
     spec,
@@ -183,8 +183,7 @@ export async function openClients(
       return readTailnetKey(name, connection)
     },
     egress: (connections) => readEgress(config, connections, spec.mirrors),
-    async kube() {
-      const { kubeClient } = await import('../clients/kube-client.ts')
+    async kube(server?: string) {
       const kubeconfig = lanKeys.kubeconfig()
       if (kubeconfig === undefined)
         throw new Problem({
@@ -194,16 +193,11 @@ export async function openClients(
             'The runner fetches them when it creates the first control plane, or from any control plane that it can log in to.',
           retry: 'later',
         })
-      // A recreated cluster has new credentials and a new CA.
-      if (cluster?.kubeconfig !== kubeconfig) {
-        await cluster?.api.close()
-        cluster = { kubeconfig, api: kubeClient(kubeconfig, routes.kubernetes, clock) }
-      }
-      return cluster.api
+      return await kubeClients.get(kubeconfig, server)
     },
     async [Symbol.asyncDispose]() {
       await remote.close()
-      await cluster?.api.close()
+      await kubeClients.close()
       await Promise.all([...providerClients.values()].map((api) => api.close()))
       await routes.close()
     },

@@ -4,7 +4,7 @@ import { durationSeconds } from '../../src/core/spec/notation.ts'
 import { releasedVolumes, volumeFacts } from '../../src/core/volumes/facts.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
-import { readKubeconfig } from '../clients/kubeconfig.ts'
+import { endpointOf } from '../clients/kubeconfig.ts'
 import { openRoutes } from '../clients/routes.ts'
 import { agentSocket } from '../clients/ssh/agent.ts'
 import { keepVolume, type VolumeKeep } from '../cluster/volumes/keep.ts'
@@ -93,11 +93,6 @@ export async function openKube(site: Site, stored: StoredCluster): Promise<KubeA
   stack.defer(() => kube.close())
   const opened = stack.move()
   return { ...kube, [Symbol.asyncDispose]: () => opened.disposeAsync() }
-}
-
-function endpointOf(kubeconfig: string): { readonly host: string; readonly port: number } {
-  const { hostname, port } = new URL(readKubeconfig(kubeconfig).server)
-  return { host: hostname, port: port === '' ? 443 : Number(port) }
 }
 
 /** The facts about a cluster's volumes, and every released volume, of which the facts hold a limited number. */

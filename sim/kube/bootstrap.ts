@@ -65,6 +65,8 @@ export function seedCluster(api: KubeApi, input: ClusterInit, authority: string)
           kind: 'KubeProxyConfiguration',
           ...input.proxy,
         }),
+        // Abridged from cmd/kubeadm/app/phases/addons/proxy/manifests.go.
+        'kubeconfig.conf': `apiVersion: v1\nkind: Config\nclusters:\n- cluster:\n    server: https://${input.controlPlaneEndpoint}\n  name: default`,
       },
     })
     make('apps/v1', 'DaemonSet', 'kube-system', kubeProxy(withV(input.kubernetesVersion)))

@@ -140,6 +140,16 @@ export interface KubeCluster {
   setReserved(node: string, reserved: { readonly milliCpu: number; readonly memoryKi: number }): void
   /** Reports that a node's API server and etcd manifests were removed or restored. */
   staticPods(node: string, state: 'running' | 'stopped'): void
+  /** Reports the addresses in a control plane's kube-vip manifest. */
+  virtualIps(node: string, addresses: readonly string[]): void
+  /** `kubeadm init phase certs apiserver`: issues a certificate for these names and the default ones. */
+  issueServing(node: string, names: readonly string[]): Promise<{ readonly pem: string; readonly keyPem: string }>
+  /** The certificate that a control plane's API server presents. */
+  serving(node: string): { readonly pem: string; readonly keyPem: string } | undefined
+  /** Reports the certificate on a control plane's disk. The API server reloads it if it matches the key. */
+  reloadServing(node: string, pem: string, keyPem: string): void
+  /** True if every API server that may respond at the endpoint has a certificate for the name. */
+  presents(endpoint: string, name: string): boolean
   /** `kubeadm certs renew all`: returns a control plane's reissued certificates and kubeconfigs by path. */
   renew(node: string): Promise<ReadonlyMap<string, string>>
   /** Copies the annotations of static pod manifests to their mirror pods, as the kubelet does. */

@@ -1,5 +1,6 @@
-import { X509Certificate, createHash } from 'node:crypto'
-import { stringify } from 'yaml'
+import { X509Certificate, createHash, createPrivateKey } from 'node:crypto'
+import { isIP } from 'node:net'
+import { parse, stringify } from 'yaml'
 import type { SimClock } from '../clock.ts'
 import type { FaultPlan } from '../faults.ts'
 import type { Random } from '../random.ts'
@@ -24,11 +25,13 @@ import { Housekeeping } from './housekeeping.ts'
 import { k3sControl, virtualIp } from './k3s.ts'
 import { runKubectl } from './kubectl/kubectl.ts'
 import { Nodes, withV } from './nodes.ts'
+import { text } from './object.ts'
 import type { CertificateAuthority, Leaf } from './pki.ts'
 import { issue, publicKeyHash } from './pki.ts'
 import { Pods } from './pods.ts'
 import type { ApiServer, KubeFault } from './server.ts'
 import { serveApi } from './server.ts'
+import { SharedEndpoints } from './shared-endpoints.ts'
 import type { SavedStore } from './store.ts'
 import { Workloads } from './workloads.ts'
 
@@ -51,6 +54,11 @@ interface Member {
   learner: boolean
 }
 
+interface StoredConfiguration {
+  readonly controlPlaneEndpoint?: string
+  readonly apiServer?: { readonly certSANs?: readonly string[] }
+}
+
 export interface ClusterParts {
   readonly lan: LanTable
   readonly clock: SimClock
@@ -68,7 +76,6 @@ export interface JoinInput {
 
 /** A kubeadm or K3s cluster: certificates, one API server per control plane, etcd members and nodes. */
 export class SimulatedCluster implements KubeCluster {
-  readonly endpoint: string
   readonly caCertHash: string
   readonly api: KubeApi
   readonly controllers: Controllers
@@ -83,6 +90,10 @@ export class SimulatedCluster implements KubeCluster {
   readonly #stopped = new Set<string>()
   readonly #users = new Map<string, Leaf>()
   readonly #servers = new Map<string, ApiServer>()
+  readonly #certificates = new Map<string, Leaf>()
+  readonly #sharedEndpoints = new SharedEndpoints()
+  /** The shared endpoints that are registered on the LAN. */
+  #registered: readonly string[] = []
   #members: Member[] = []
   #version: string
   /** Version of each API server, by node. */
@@ -100,7 +111,6 @@ export class SimulatedCluster implements KubeCluster {
     this.#input = input
     this.#authority = root
     this.#version = withV(input.kubernetesVersion)
-    this.endpoint = withPort(input.controlPlaneEndpoint)
     this.#pki = pki
     this.caCertHash = publicKeyHash(root.pem)
     this.api = new KubeApi(parts.clock, parts.random, input.serviceSubnet)
@@ -183,6 +193,8 @@ export class SimulatedCluster implements KubeCluster {
     for (const [name, server] of this.#servers) if (name !== input.node.name) await server.close()
     this.#members = []
     this.#stopped.clear()
+    this.#certificates.clear()
+    this.#sharedEndpoints.forgetManifests()
     this.api.store.load({ revision: 0, objects: [] })
     await this.#start(input)
   }
@@ -201,6 +213,11 @@ export class SimulatedCluster implements KubeCluster {
     this.controllers.run()
   }
 
+  /** The endpoint that `kubeadm init` was given. */
+  get endpoint(): string {
+    return withPort(this.#input.controlPlaneEndpoint)
+  }
+
   get pki(): ReadonlyMap<string, string> {
     return this.#pki
   }
@@ -212,11 +229,9 @@ export class SimulatedCluster implements KubeCluster {
   /** The `address:port` endpoints that currently serve this cluster's API. */
   endpoints(): readonly string[] {
     const up = this.#running()
-    const shared = this.#shared()
-    const common = shared === undefined ? [] : [`${shared.host}:${shared.port}`]
     return up.length === 0
       ? []
-      : [...new Set([...common, ...up.flatMap(addressesOf).map((address) => `${address}:${API_PORT}`)])]
+      : [...new Set([...this.#shared(), ...up.flatMap(addressesOf).map((address) => `${address}:${API_PORT}`)])]
   }
 
   #running(): readonly NodeInfo[] {
@@ -241,8 +256,7 @@ export class SimulatedCluster implements KubeCluster {
   }
 
   /** Has the same subject alternative names as kubeadm's. */
-  #servingCertificate(node: NodeInfo): Promise<Leaf> {
-    const host = this.endpoint.slice(0, this.endpoint.lastIndexOf(':'))
+  #servingCertificate(node: NodeInfo, names = this.#configuredNames()): Promise<Leaf> {
     const first = `${this.#input.serviceSubnet.split('.').slice(0, 2).join('.')}.0.1`
     const subjects = [
       ...new Set([
@@ -253,8 +267,7 @@ export class SimulatedCluster implements KubeCluster {
         node.name,
         first,
         node.address,
-        host,
-        ...this.#input.certSANs,
+        ...names,
       ]),
     ]
     return issue(
@@ -262,6 +275,52 @@ export class SimulatedCluster implements KubeCluster {
       { commonName: 'kube-apiserver', usages: ['server'], subjects },
       this.#parts.clock.now(),
     )
+  }
+
+  /** A join takes the names from the ConfigMap, which `kubeadm init` has yet to write. */
+  #configuredNames(): readonly string[] {
+    const map = this.api.store.get(this.api.kind('v1', 'ConfigMap'), 'kube-system', 'kubeadm-config')
+    const stored = parse(text(map, 'data', 'ClusterConfiguration') ?? '') as StoredConfiguration | null
+    const endpoint = stored?.controlPlaneEndpoint ?? this.endpoint
+    return [split(endpoint)[0], ...(stored?.apiServer?.certSANs ?? this.#input.certSANs)]
+  }
+
+  issueServing(node: string, names: readonly string[]): Promise<Leaf> {
+    return this.#servingCertificate(this.nodes.kubelets.get(node)!.info, names)
+  }
+
+  serving(node: string): Leaf | undefined {
+    return this.#certificates.get(node)
+  }
+
+  reloadServing(node: string, pem: string, keyPem: string): void {
+    if (pem === this.#certificates.get(node)?.pem) return
+    try {
+      if (!new X509Certificate(pem).checkPrivateKey(createPrivateKey(keyPem))) return
+    } catch {
+      return
+    }
+    this.#certificates.set(node, { pem, keyPem })
+    this.#servers.get(node)?.reload({ pem, keyPem })
+  }
+
+  presents(endpoint: string, name: string): boolean {
+    const running = this.#running()
+    const own = running.filter((info) => addressesOf(info).includes(split(endpoint)[0]))
+    return (own.length > 0 ? own : running).every((info) => {
+      const certificate = new X509Certificate(this.#certificates.get(info.name)!.pem)
+      return (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined
+    })
+  }
+
+  virtualIps(node: string, addresses: readonly string[]): void {
+    if (this.#sharedEndpoints.setManifest(node, addresses)) this.#announce()
+  }
+
+  /** Test control: a load balancer at `address:port` that forwards to the API servers. */
+  loadBalancer(endpoint: string, state: 'up' | 'down'): void {
+    this.#sharedEndpoints.setLoadBalancer(endpoint, state)
+    this.#announce()
   }
 
   /** Starts the API server of a control plane. */
@@ -278,6 +337,7 @@ export class SimulatedCluster implements KubeCluster {
     })
     await this.#servers.get(node.name)?.close()
     this.#servers.set(node.name, server)
+    this.#certificates.set(node.name, certificate)
     this.#served.set(node.name, this.#version)
     return certificate
   }
@@ -293,7 +353,6 @@ export class SimulatedCluster implements KubeCluster {
   #announce(): void {
     const { lan } = this.#parts
     const running = this.#running()
-    const shared = this.#shared()
     const ports = running.flatMap((info) => {
       const server = this.#servers.get(info.name)
       return server === undefined ? [] : addressesOf(info).map((address) => ({ address, port: server.port }))
@@ -301,21 +360,22 @@ export class SimulatedCluster implements KubeCluster {
     for (const { controlPlane, running: up, info } of this.nodes.kubelets.values())
       if (controlPlane && (!up || this.#stopped.has(info.name)))
         for (const address of addressesOf(info)) lan.unregister(address, API_PORT)
-    for (const { address, port } of ports) lan.register(address, API_PORT, port)
     const [first] = ports
-    if (shared === undefined) return
-    if (first === undefined) lan.unregister(shared.host, shared.port)
-    else if (!ports.some(({ address }) => address === shared.host)) lan.register(shared.host, shared.port, first.port)
+    for (const endpoint of this.#registered) lan.unregister(...split(endpoint))
+    this.#registered = first === undefined ? [] : this.#shared()
+    for (const endpoint of this.#registered) lan.register(...split(endpoint), first!.port)
+    for (const { address, port } of ports) lan.register(address, API_PORT, port)
   }
 
-  /** A kubeadm cluster's shared endpoint is always up. A K3s cluster has one only if kube-vip is deployed. */
-  #shared(): { readonly host: string; readonly port: number } | undefined {
+  /** The endpoints besides the control planes' own addresses. A K3s cluster starts with none. */
+  #shared(): readonly string[] {
+    const running = this.#running().map(({ name }) => name)
     if (this.#k3sInit !== undefined) {
       const host = virtualIp(this.api)
-      return host === undefined ? undefined : { host, port: API_PORT }
+      return [...(host === undefined ? [] : [withPort(host)]), ...this.#sharedEndpoints.served(running)]
     }
-    const cut = this.endpoint.lastIndexOf(':')
-    return { host: this.endpoint.slice(0, cut), port: Number(this.endpoint.slice(cut + 1)) }
+    const isOwn = this.endpoint === withPort(this.#input.node.address)
+    return this.#sharedEndpoints.served(running, isOwn ? undefined : this.endpoint)
   }
 
   kubeconfig(user: 'admin' | 'super-admin' | `node:${string}`, server: string): string {
@@ -440,7 +500,10 @@ export class SimulatedCluster implements KubeCluster {
     const kubelet = this.nodes.kubelets.get(node)
     if (kubelet === undefined) throw new Error(`the simulated cluster has no control plane "${node}"`)
     const { files } = await clusterPki({ node: kubelet.info, pki: this.#pki }, this.#parts.clock.now())
-    storeLeaf(files, 'apiserver', await this.#servingCertificate(kubelet.info))
+    // Renewal keeps the names of the existing certificate.
+    const { subjectAltName = '' } = new X509Certificate(this.#certificates.get(node)!.pem)
+    const names = subjectAltName.split(', ').map((entry) => entry.slice(entry.indexOf(':') + 1))
+    storeLeaf(files, 'apiserver', await this.#servingCertificate(kubelet.info, names))
     await this.#issueUser('admin', 'kubernetes-admin', ['kubeadm:cluster-admins'])
     await this.#issueUser('super-admin', 'kubernetes-super-admin', ['system:masters'])
     return files
@@ -510,6 +573,11 @@ export class SimulatedCluster implements KubeCluster {
       if (controlPlane) for (const address of addressesOf(info)) lan.unregister(address, API_PORT)
     await Promise.all([...this.#servers.values()].map((server) => server.close()))
   }
+}
+
+function split(endpoint: string): [host: string, port: number] {
+  const [, host = '', port] = /^(.*):(\d+)$/.exec(withPort(endpoint)) ?? []
+  return [host, Number(port)]
 }
 
 /** The API server listens on every interface. */

@@ -57,6 +57,8 @@ export interface ServerInput {
 
 export interface ApiServer {
   readonly port: number
+  /** Presents another certificate on new connections. */
+  reload(certificate: ServerInput['certificate']): void
   close(): Promise<void>
 }
 
@@ -80,6 +82,7 @@ export async function serveApi(input: ServerInput): Promise<ApiServer> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   return {
     port: (server.address() as AddressInfo).port,
+    reload: ({ pem, keyPem }) => server.setSecureContext({ key: keyPem, cert: pem, ca: input.clientAuthority }),
     close: () =>
       new Promise((resolve) => {
         for (const response of open) response.destroy()

@@ -428,6 +428,10 @@ export class SimHost {
       (pod) => this.disk.find(`/etc/kubernetes/manifests/${pod}.yaml`) !== undefined,
     )
     this.#restartChanged(node)
+    const kubeVip = this.disk.text('/etc/kubernetes/manifests/kube-vip.yaml') ?? ''
+    node.cluster.virtualIps(node.nodeName, /name: address\s+value: "?([\d.,]+)/.exec(kubeVip)?.[1]?.split(',') ?? [])
+    const [pem, keyPem] = ['crt', 'key'].map((part) => this.disk.text(`/etc/kubernetes/pki/apiserver.${part}`))
+    if (pem !== undefined && keyPem !== undefined) node.cluster.reloadServing(node.nodeName, pem, keyPem)
     if (wanted === node.staticPods) return
     node.staticPods = wanted
     const database = this.disk.text(ETCD_DATABASE) ?? ''

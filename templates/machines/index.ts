@@ -8,10 +8,10 @@ import { withNvidiaToolkit } from './common/nvidia-toolkit.ts'
 import { ALL_HOST_FIXES, earlierRecipes, type HostFixes } from './host-fixes.ts'
 import { hostNeeds } from './host-needs.ts'
 import { k3sMembership, k3sRecipe } from './k3s/recipe.ts'
-import { nodeDocuments } from './kubeadm/config.ts'
+import { kubeadmMembership } from './kubeadm/config.ts'
 import { hostRecipe } from './kubeadm/recipe.ts'
 
-type Membership = Pick<Blueprint, 'kubeadm' | 'k3s'>
+type Membership = Pick<Blueprint, 'kubeadm' | 'kubeVipFiles' | 'k3s'>
 
 /** The templates of one distribution. `K` is its section of the spec. */
 interface MachineTemplates<K extends Kubernetes = Kubernetes> {
@@ -23,7 +23,7 @@ interface MachineTemplates<K extends Kubernetes = Kubernetes> {
 const TEMPLATES: {
   readonly [Name in DistributionName]: MachineTemplates<Extract<Kubernetes, { distribution: Name }>>
 } = {
-  kubeadm: { recipe: hostRecipe, membership: (spec, kubernetes) => ({ kubeadm: nodeDocuments(spec, kubernetes) }) },
+  kubeadm: { recipe: hostRecipe, membership: kubeadmMembership },
   k3s: { recipe: k3sRecipe, membership: (spec, kubernetes) => ({ kubeadm: {}, k3s: k3sMembership(spec, kubernetes) }) },
 }
 

@@ -46,6 +46,7 @@ export const k3s = {
     ensureNotMember: assertNotServer,
   },
   nodes: {
+    kubectl: 'k3s kubectl --kubeconfig /var/lib/rancher/k3s/agent/kubelet.kubeconfig',
     guardPreparation: guardK3sRestart,
     hasEtcdMember: async ({ node, role }, lan, context) =>
       role === 'control-plane' && (await isK3sServer(node, lan, context)),

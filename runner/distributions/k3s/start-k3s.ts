@@ -1,6 +1,6 @@
 import { yamlDocument } from '../../../src/core/gitops/manifest.ts'
 import type { Step } from '../../../src/core/model/step.ts'
-import type { ClusterEndpoint } from '../../../src/core/model/steps/kubeadm.ts'
+import { endpointUrl, withServerUrl } from '../../clients/kubeconfig.ts'
 import { KUBE_VIP_IMAGE } from '../../../templates/machines/common/kube-vip.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { adminKubeconfigIn } from '../../host/admin-kubeconfig.ts'
@@ -56,14 +56,4 @@ export async function startK3s(
     },
   })
   return withServerUrl(adminKubeconfigIn(stdout), endpointUrl(endpoint))
-}
-
-/** Replaces the server URL in a kubeconfig. K3s writes one that points at localhost. */
-export function withServerUrl(admin: string, server: string): string {
-  return admin.replace(/^(\s*server:\s*).*$/m, `$1${server}`)
-}
-
-/** The endpoint as a kubeconfig server URL, such as `https://10.4.0.10:6443`. */
-export function endpointUrl({ host, port }: ClusterEndpoint): string {
-  return `https://${host.includes(':') ? `[${host}]` : host}:${port}`
 }

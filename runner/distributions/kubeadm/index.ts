@@ -1,5 +1,8 @@
 import type { Distribution } from '../../lan/distribution.ts'
 import { demoteControlPlane } from './demote-control-plane.ts'
+import { certifyEndpoint } from './endpoint/certify.ts'
+import { storeEndpoint } from './endpoint/store.ts'
+import { switchEndpoint } from './endpoint/switch.ts'
 import { assertQuorum, awaitHealthy, faultsWithout, memberNames } from './etcd-quorum.ts'
 import { setFeatureGates, storeFeatureGates } from './feature-gates.ts'
 import { initControlPlane } from './init-control-plane.ts'
@@ -24,6 +27,9 @@ export const kubeadm = {
     'demote-control-plane': demoteControlPlane,
     'upgrade-node': upgradeNode,
     'update-kube-vip': updateKubeVip,
+    'certify-endpoint': certifyEndpoint,
+    'switch-endpoint': switchEndpoint,
+    'store-endpoint': storeEndpoint,
     'set-feature-gates': setFeatureGates,
     'store-feature-gates': storeFeatureGates,
     'set-oidc': setOidc,
@@ -56,6 +62,7 @@ export const kubeadm = {
     },
   },
   nodes: {
+    kubectl: 'kubectl --kubeconfig /etc/kubernetes/kubelet.conf',
     // The planner surrounds a disruptive preparation with drain and uncordon steps, which do the checks.
     async guardPreparation(step, lan, context, prepare) {
       await prepare()

@@ -1,6 +1,7 @@
 import { KUBE_VIP_MANIFEST, kubeVipDigest } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import { pullsWithCrictl } from '../../../templates/machines/kubeadm/recipe.ts'
+import { assertVipFreeOrOurs } from '../../cluster/endpoint/move.ts'
 import type { Action } from '../../executor/action.ts'
 import { type ScriptFailure, runScript } from '../../host/run-script.ts'
 import type { Lan } from '../../lan/lan.ts'
@@ -27,6 +28,7 @@ export const updateKubeVip: Action<'update-kube-vip', Lan> = {
     return stdout.slice(0, 64) === (kubeVipDigest(step.files) ?? '') ? 'done' : 'needed'
   },
   async apply(step, lan, context) {
+    if (step.claimsAddress === true) await assertVipFreeOrOurs(lan)
     await runScript(lan, step.target, UPDATE, {
       timeoutMs: TIMEOUT_MS,
       signal: context.signal,

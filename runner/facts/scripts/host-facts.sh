@@ -36,7 +36,10 @@ fi
 if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e /etc/rancher/k3s/agent-token ]; then echo shared-token=yes; fi
 source ../../distributions/k3s/scripts/service/is-stopped.sh
 if is_k3s_server_stopped; then echo k3s-stopped=yes; fi
-if [ -e /etc/kubernetes/manifests/kube-vip.yaml ]; then echo "vip=$(sed '/{ name: vip_interface,/d' /etc/kubernetes/manifests/kube-vip.yaml | sha256sum)"; fi
+if [ -e /etc/kubernetes/manifests/kube-vip.yaml ]; then
+  echo "vip=$(sed '/{ name: vip_interface,/d' /etc/kubernetes/manifests/kube-vip.yaml | sha256sum)"
+  grep -A 1 -e '- name: address$' /etc/kubernetes/manifests/kube-vip.yaml | sed -n 's/^ *value: /virtual-ips=/p'
+fi
 swap=
 if [ -r /proc/swaps ]; then { read -r swap; read -r swap; } < /proc/swaps; fi
 for unit in dphys-swapfile zramswap zram-config; do

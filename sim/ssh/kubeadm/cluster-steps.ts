@@ -233,6 +233,7 @@ async function initAs(call: Call, config: KubeadmConfig): Promise<CommandResult>
   ]
   if (rest[0] === 'phase') {
     if (values.has('--kubernetes-version')) return err(`error: unknown flag: --kubernetes-version\n${SEE_STACK}`)
+    if (rest.join(' ') === 'phase certs apiserver') return servingCertificate(host, cluster)
     return phase(
       call,
       rest.slice(1),
@@ -376,6 +377,24 @@ function word(host: SimHost, length: number): string {
   return hex(host.world.random, length)
 }
 
+/** `kubeadm init phase certs apiserver`. @see runCertPhase in cmd/kubeadm/app/cmd/phases/init/certs.go */
+async function servingCertificate(host: SimHost, configuration: Document): Promise<CommandResult> {
+  const directory = text(configuration['certificatesDir']) ?? '/etc/kubernetes/pki'
+  if (host.disk.find(`${directory}/apiserver.crt`) !== undefined)
+    return out('[certs] Using existing apiserver certificate and key on disk\n')
+  if (host.node === undefined || ['crt', 'key'].some((part) => host.disk.text(`${directory}/ca.${part}`) === undefined))
+    return err(`error: error execution phase certs/apiserver: couldn't load CA certificate ca\n${SEE_STACK}`)
+  const names = (recordOf(configuration['apiServer'])['certSANs'] as string[] | undefined) ?? []
+  writeServing(host, directory, await host.node.cluster.issueServing(host.node.nodeName, names))
+  host.mutated('kubeadm init phase certs apiserver')
+  return out('[certs] Generating "apiserver" certificate and key\n')
+}
+
+function writeServing(host: SimHost, directory: string, leaf: { readonly pem: string; readonly keyPem: string }): void {
+  host.disk.put(`${directory}/apiserver.crt`, leaf.pem, 0o644)
+  host.disk.put(`${directory}/apiserver.key`, leaf.keyPem, 0o600)
+}
+
 function phase(
   call: Call,
   words: readonly string[],
@@ -472,12 +491,18 @@ async function joinAs(call: Call, config: KubeadmConfig): Promise<CommandResult>
       pods(host)
       await host.clock.work(controlPlane ? JOIN_CONTROL_PLANE_MS : JOIN_MS)
       if (power.aborted) return err('', 1, stdout)
-      const server = `https://${endpoint}`
+      // Discovery only finds `cluster-info`, and the kubelet's server comes from there.
+      const { stdout: info } = await cluster.kubectl(
+        ['-n', 'kube-public', 'get', 'cm', 'cluster-info', '-o', 'json'],
+        '',
+      )
+      const server = /server: (https:[^\s\\"]+)/.exec(info)?.[1] ?? `https://${endpoint}`
       host.disk.put('/etc/kubernetes/kubelet.conf', cluster.kubeconfig(`node:${node.name}`, server), 0o600)
       for (const [path, pem] of cluster.pki)
         if (controlPlane || (/(^|\/)ca\.crt$/.test(path) && !path.includes('etcd')))
           host.disk.put(pkiPath(path), pem, path.endsWith('.key') ? 0o600 : 0o644)
       if (controlPlane) {
+        writeServing(host, '/etc/kubernetes/pki', cluster.serving(node.name)!)
         writeControlPlane(host, node.kubeletVersion, await storedConfiguration(cluster))
         host.disk.put('/etc/kubernetes/admin.conf', cluster.kubeconfig('admin', server), 0o600)
       }

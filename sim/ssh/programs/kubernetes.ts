@@ -258,6 +258,7 @@ const kubectl: Program = async (call) => {
         : refused,
     )
   }
+  if (words.includes('--server')) return atServer(call, words)
   const server = /server:\s*"?https:\/\/([^\s"]+)/.exec(config)?.[1]
   const cluster = server === undefined ? host.node?.cluster : (host.world.kube.clusterAt(server) ?? host.node?.cluster)
   if (cluster === undefined)
@@ -269,6 +270,23 @@ const kubectl: Program = async (call) => {
   if (exec >= 0) return execInPod(call, words.slice(exec + 1))
   const answer = await cluster.kubectl(words, Buffer.from(call.stdin, 'latin1').toString())
   return { stdout: answer.stdout, stderr: answer.stderr, exit: answer.exit }
+}
+
+/** `kubectl --server URL`: the endpoint must be served, with a certificate for its name. Names resolve through /etc/hosts. */
+async function atServer({ host }: Call, words: readonly string[]): Promise<CommandResult> {
+  const { values } = parseFlags(words, ['--server', '--tls-server-name', '--request-timeout', '--raw'])
+  const { hostname, port } = new URL(values.get('--server')?.[0] ?? '')
+  const entries = (host.disk.text('/etc/hosts') ?? '').split('\n').map((line) => line.trim().split(/\s+/))
+  const address = /^[\d.]+$/.test(hostname) ? hostname : entries.find((entry) => entry.includes(hostname))?.[0]
+  const failed = (reason: string): CommandResult => err(`Unable to connect to the server: ${reason}\n`)
+  if (address === undefined) return failed(`dial tcp: lookup ${hostname}: no such host`)
+  const endpoint = `${address}:${port === '' ? 443 : port}`
+  const cluster = host.world.kube.clusterAt(endpoint)
+  if (cluster === undefined) return failed(`dial tcp ${endpoint}: connect: no route to host`)
+  const name = values.get('--tls-server-name')?.[0] ?? hostname
+  if (!cluster.presents(endpoint, name))
+    return failed(`tls: failed to verify certificate: x509: certificate is not valid for ${name}`)
+  return await cluster.kubectl(['get', '--raw', values.get('--raw')?.[0] ?? ''], '')
 }
 
 /** `kubectl exec etcd-cp-1 -c etcd -- etcdctl …`. Supports only this host's etcd pod, with `etcdctl` and `etcdutl`. */

@@ -3,6 +3,7 @@ import type { ProblemFields } from '../base/problem.ts'
 import type { Step, StepFields, StepId } from '../model/step.ts'
 import type { MachineView, PlanContext } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
+import type { EndpointMove } from '../planning/endpoint-move.ts'
 import type { Kubernetes, Role } from '../spec/cluster-spec.ts'
 import type { DistributionSpec } from './distribution-spec.ts'
 
@@ -55,6 +56,8 @@ export interface Distribution<K extends Kubernetes = Kubernetes> {
   /** Plans what may bring an unreachable API back over SSH. The context has only the machines that were nodes. */
   planRepairs(context: PlanContext<K>, draft: PlanDraft): void
 
+  /** Absent if the distribution cannot move the endpoint of a running cluster. */
+  readonly endpoint?: EndpointRules<K>
   readonly certificates: CertificateRules
   readonly removal: RemovalRules<K>
 }
@@ -89,6 +92,14 @@ export interface UpgradeOrder {
   readonly after: readonly StepId[]
   /** True for the first control plane of the cluster to reach the new version. */
   readonly isFirst: boolean
+}
+
+/** The two halves of a move of the API endpoint. Each runs after all earlier steps, and before all later ones. */
+export interface EndpointRules<K extends Kubernetes> {
+  /** Makes the control planes serve the new endpoint as well as the old ones. */
+  planServing(context: PlanContext<K>, draft: PlanDraft, move: EndpointMove): void
+  /** Points the nodes and the distribution's own clients at the new endpoint, which is known to respond. */
+  planClients(context: PlanContext<K>, draft: PlanDraft, move: EndpointMove): void
 }
 
 export interface CertificateRules {

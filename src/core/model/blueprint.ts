@@ -69,6 +69,8 @@ export interface Blueprint {
   readonly hostNeeds?: (machine: string) => HostNeeds | undefined
   /** kubeadm documents and files by machine name: the first control plane's are for init, the others' for join. */
   readonly kubeadm: Readonly<Record<string, NodeDocuments>>
+  /** The files with which kube-vip announces these addresses. Absent unless kubeadm runs behind kube-vip. */
+  readonly kubeVipFiles?: (addresses: readonly string[]) => readonly NodeFile[]
   /** K3s settings by machine name. Absent for other distributions. */
   readonly k3s?: Readonly<Record<string, K3sMembership>>
   /** All components of the cluster, in dependency order. */

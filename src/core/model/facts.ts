@@ -262,6 +262,8 @@ export interface HostFacts {
   readonly authoritiesUntil?: string
   /** The SHA-256 of the kube-vip manifest on a kubeadm control plane. */
   readonly kubeVip?: string
+  /** The addresses that kube-vip on this control plane announces when it leads. Absent if there are none. */
+  readonly virtualIps?: readonly string[]
   /** The `--feature-gates` flags in a control plane's static pod manifests. Absent if there are none. */
   readonly featureGates?: GateFlags
   /** The OIDC flags in a kubeadm API server's manifest, as sorted words `name=value`. Absent if there are none. */
@@ -421,7 +423,7 @@ export interface KubernetesFacts {
     readonly pods?: string
     readonly services?: string
     readonly dnsDomain?: string
-    /** The API endpoint from the admin kubeconfig, e.g. `10.4.0.10:6443`. */
+    /** The API endpoint from the runner's kubeconfig, e.g. `10.4.0.10:6443`. A move changes it last. */
     readonly endpoint?: string
     /** The prefix length of the nodes' pod CIDRs. Absent if it is the default. */
     readonly nodePrefix?: number
@@ -435,6 +437,11 @@ export interface KubernetesFacts {
     /** kubeadm's ConfigMaps that cannot be parsed, so that their settings are unknown. */
     readonly invalidConfigMaps?: readonly string[]
   }
+  /**
+   * The endpoints that clients may use besides `made.endpoint`: those of an unfinished move, and the one that a restored
+   * datastore names. Absent if there are none.
+   */
+  readonly endpointsInUse?: readonly string[]
   /** The Cilium version, e.g. `1.19.3`. Absent if it is not installed or its image has no version tag. */
   readonly cilium?: string
   /** The same for Flannel, unless it is the one embedded in K3s. */

@@ -1,6 +1,7 @@
 import { backupSteps } from './steps/backup.ts'
 import type { StepDefinition, StepRole } from './steps/definition.ts'
 import { destroySteps } from './steps/destroy.ts'
+import { endpointSteps } from './steps/endpoint.ts'
 import { gitopsSteps } from './steps/gitops.ts'
 import { hostSteps } from './steps/host.ts'
 import { importedSteps } from './steps/imported.ts'
@@ -16,6 +17,7 @@ const STEPS = {
   ...kubeadmSteps,
   ...k3sSteps,
   ...nodeSteps,
+  ...endpointSteps,
   ...importedSteps,
   ...gitopsSteps,
   ...volumeSteps,

@@ -1,9 +1,10 @@
 import { listNames } from '../base/name-list.ts'
 import { distributionOf, environmentOf } from '../distributions/index.ts'
 import { hasRole, kindsWithRole, type StepId } from '../model/step.ts'
+import { type ClusterEndpoint, parseEndpoint } from '../model/steps/endpoint.ts'
 import { isClusterLost, isHostUnreachable, isMember, type MachineView, type PlanContext } from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
-import { apiResponds } from '../model/facts/observations.ts'
+import { apiResponds, clusterOr } from '../model/facts/observations.ts'
 import { ifPresent } from '../base/observed.ts'
 
 /** Creates the cluster on the first control plane, if there is none yet. */
@@ -33,34 +34,51 @@ export function initIds(draft: PlanDraft): readonly StepId[] {
  * at a time, because etcd accepts one learner at a time.
  */
 export function planJoins(context: PlanContext, draft: PlanDraft): void {
-  const { spec } = context
-  const init = initIds(draft)
-  let previous: StepId | undefined
+  const creates = initIds(draft).length > 0
+  let previous: readonly StepId[] = []
   for (const view of context.machines) {
-    const { name, role } = view.machine
     if (isMember(view) && !canResumeJoin(context, view)) continue
-    if (view.skipped || (view === context.firstControlPlane && init.length > 0)) continue
-    const controlPlane = role === 'control-plane'
-    const step = distributionOf(spec).joinStep(context, view, { ...membershipFields(context, view), role })
-    const id = `${step.kind}/${name}`
-    draft.add({
-      id,
-      step,
-      // A kubelet must not be newer than the API servers, and etcd handles one membership change at a time.
-      after: [
-        ...init,
-        ...draft.ids('uncordon-node'),
-        ...(controlPlane ? draft.ids('remove-node') : []),
-        ...(controlPlane && previous !== undefined ? [previous] : []),
-        ...(controlPlane ? controlPlanePreparations(context) : []),
-      ],
-      machine: name,
-      impact: 'nothing',
-      summary: controlPlane ? 'joins as control plane' : 'joins as worker',
-      uses: controlPlane ? [`etcd:${spec.name}`] : [],
-    })
-    if (controlPlane) previous = id
+    if (view.skipped || (view === context.firstControlPlane && creates)) continue
+    if (view.machine.role === 'control-plane') previous = [planJoin(context, draft, view, previous)]
+    else planJoin(context, draft, view)
   }
+}
+
+export function planJoin(
+  context: PlanContext,
+  draft: PlanDraft,
+  view: MachineView,
+  after: readonly StepId[] = [],
+): StepId {
+  const { spec } = context
+  const { name, role } = view.machine
+  const controlPlane = role === 'control-plane'
+  const fields = { ...membershipFields(context, view), ...endpointDuringMove(context, draft), role }
+  const step = distributionOf(spec).joinStep(context, view, fields)
+  const id = `${step.kind}/${name}`
+  draft.add({
+    id,
+    step,
+    // A kubelet must not be newer than the API servers, and etcd handles one membership change at a time.
+    after: [
+      ...after,
+      ...initIds(draft),
+      ...draft.ids('uncordon-node'),
+      ...(controlPlane ? [...draft.ids('remove-node'), ...controlPlanePreparations(context)] : []),
+    ],
+    machine: name,
+    impact: 'nothing',
+    summary: controlPlane ? 'joins as control plane' : 'joins as worker',
+    uses: controlPlane ? [`etcd:${spec.name}`] : [],
+  })
+  return id
+}
+
+/** A machine that joins before a move of the endpoint has finished uses the endpoint that the runner does. */
+function endpointDuringMove({ facts }: PlanContext, draft: PlanDraft): { readonly endpoint?: ClusterEndpoint } {
+  const isMoving = draft.ids('begin-endpoint-move').length > draft.ids('finish-endpoint-move').length
+  const current = clusterOr(facts, 'as-new')?.made?.endpoint
+  return isMoving && current !== undefined ? { endpoint: parseEndpoint(current) } : {}
 }
 
 function membershipFields({ spec: { name, kubernetes, endpoint } }: PlanContext, { target, mark }: MachineView) {

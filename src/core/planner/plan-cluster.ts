@@ -17,6 +17,7 @@ import { createPlanContext, deferRemovals } from './create-context.ts'
 import { planDestruction } from './destroy.ts'
 import { blockedDrainNotes } from './disruption-budgets.ts'
 import { PlanDraft } from '../planning/draft.ts'
+import { endpointNotes, planEndpointMove, planEndpointFinish, planEndpointStart } from './endpoint/plan-move.ts'
 import { planFirewallClosing, whileAdmitting } from './firewall.ts'
 import { firstWorkerJoin, planGitops } from './gitops.ts'
 import { planHosts } from './host.ts'
@@ -89,6 +90,7 @@ export function planCluster(
   const distribution = distributionOf(spec)
   const transition = whileAdmitting(context, lateWorkerAddresses(context))
   planResumedMoves(context, draft)
+  planEndpointStart(context, draft)
   planRebuilds(context, draft)
   planRemovals(context, draft, 'early')
   for (const infrastructure of infrastructures) infrastructure.plan(context, draft)
@@ -98,8 +100,10 @@ export function planCluster(
   planInitialGpuDrivers(context, draft)
   distribution.planNodeNetwork(context, draft)
   planInit(context, draft)
+  planEndpointMove(context, draft)
   planVolumeRetention(context, draft)
   planComponents(context, draft)
+  planEndpointFinish(context, draft)
   planCertificates(context, draft, 'planned')
   planUpgrades(transition, draft)
   planJoins(context, draft)
@@ -145,6 +149,7 @@ function toPlan(context: PlanContext, draft: PlanDraft): Plan {
   const installs = steps.some(({ step }) => hasRole(step.kind, 'prepare', 'install', 'upgrade'))
   const notes = [
     ...volumeMoveNotes(context, moves),
+    ...endpointNotes(context, draft),
     ...blockedDrainNotes(context, steps),
     ...replacedFileNotes(context.facts, steps),
     ...planNotes(context),

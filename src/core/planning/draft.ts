@@ -9,12 +9,13 @@ export class PlanDraft {
   readonly #steps = new Map<StepId, PlannedStep>()
   readonly #last = new Map<string, StepId>()
   readonly #ofKind = new Map<StepKind, StepId[]>()
+  #barrier: readonly StepId[] = []
 
   /** Adds a step unless its id is already planned. `after` may name steps that are not planned. */
   add(step: Omit<PlannedStep, 'after' | 'uses'> & { after?: readonly StepId[]; uses?: readonly string[] }): void {
     if (this.#steps.has(step.id)) return
     const before = step.machine === undefined ? undefined : this.#last.get(step.machine)
-    const after = [...(before === undefined ? [] : [before]), ...(step.after ?? [])]
+    const after = [...(before === undefined ? [] : [before]), ...this.#barrier, ...(step.after ?? [])]
     this.#steps.set(step.id, {
       ...step,
       after: [...new Set(after)].filter((id) => this.#steps.has(id)).sort(byCodeUnit),
@@ -25,6 +26,11 @@ export class PlanDraft {
     const sameKind = this.#ofKind.get(kind)
     if (sameKind === undefined) this.#ofKind.set(kind, [step.id])
     else sameKind.push(step.id)
+  }
+
+  /** Makes every step that is added from now on wait for all steps so far. */
+  barrier(): void {
+    this.#barrier = this.leaves
   }
 
   has(id: StepId): boolean {

@@ -168,7 +168,8 @@ function stepDenials({ step, impact }: PlannedStep, facts: Facts, policy: Runner
   const dialled = targets.flatMap((target) =>
     !target || /(?:^|\.)[a-z][^.]*$/.test(target.address) ? [] : target.address,
   )
-  for (const address of [assigned, ...dialled])
+  const announced = 'virtualIp' in step ? step.virtualIp : undefined
+  for (const address of [assigned, announced, ...dialled])
     if (address !== undefined && !allowedHost(address, allow.hosts)) denials.push(notListed('allow.hosts', address))
   return denials
 }

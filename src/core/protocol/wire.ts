@@ -389,6 +389,7 @@ const CurrentFacts = z.strictObject({
             .optional(),
           datastore: z.enum(['etcd', 'sqlite']).optional(),
           secretsEncryption: z.boolean().optional(),
+          virtualIps: z.array(z.ipv4()).max(20).optional(),
           sharedK3sToken: z.literal(true).optional(),
           k3sStopped: z.literal(true).optional(),
           tailnet: z.ipv4().optional(),
@@ -506,6 +507,7 @@ const CurrentFacts = z.strictObject({
           invalidConfigMaps: z.array(z.string().max(253)).max(10).optional(),
         })
         .optional(),
+      endpointsInUse: z.array(z.string().max(260)).max(20).optional(),
       cilium: z.string().max(60).optional(),
       flannel: z.string().max(60).optional(),
       calico: z.string().max(60).optional(),

@@ -2,8 +2,9 @@ import { oidcFlags, splitFlag } from '../../../src/core/settings/access.ts'
 import { gatesFlag } from '../../../src/core/catalog/feature-gates.ts'
 import { KUBE_VIP_MANIFEST } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import { manifest } from '../../../src/core/gitops/manifest.ts'
-import type { NodeDocuments, NodeFile } from '../../../src/core/model/blueprint.ts'
+import type { Blueprint, NodeDocuments, NodeFile } from '../../../src/core/model/blueprint.ts'
 import type { BuiltSpec, Kubeadm, Machine } from '../../../src/core/spec/cluster-spec.ts'
+import { formatEndpoint } from '../../../src/core/model/steps/endpoint.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 import { kubeVipPod } from '../common/kube-vip.ts'
 import { gatesField } from './kubelet.ts'
@@ -15,8 +16,15 @@ const API_PORT = 6443
 /** Concurrent image pulls per node. The kubelet's default is one. */
 const PARALLEL_PULLS = 5
 
+export function kubeadmMembership(spec: BuiltSpec, kubernetes: Kubeadm): Pick<Blueprint, 'kubeadm' | 'kubeVipFiles'> {
+  return {
+    kubeadm: nodeDocuments(spec, kubernetes),
+    ...(spec.endpoint.keptBy === 'kube-vip' && { kubeVipFiles: (addresses) => kubeVipFiles(spec, addresses) }),
+  }
+}
+
 /** kubeadm's input for each machine. The first control plane has documents for both init and join. */
-export function nodeDocuments(spec: BuiltSpec, kubernetes: Kubeadm): Readonly<Record<string, NodeDocuments>> {
+function nodeDocuments(spec: BuiltSpec, kubernetes: Kubeadm): Readonly<Record<string, NodeDocuments>> {
   const first = spec.machines.find(({ role }) => role === 'control-plane')
   return Object.fromEntries(
     spec.machines.map((machine) => {
@@ -28,9 +36,15 @@ export function nodeDocuments(spec: BuiltSpec, kubernetes: Kubeadm): Readonly<Re
   )
 }
 
-function staticPods({ endpoint }: BuiltSpec, machine: Machine): readonly NodeFile[] {
-  if (machine.role !== 'control-plane' || endpoint.keptBy !== 'kube-vip') return []
-  return [{ path: KUBE_VIP_MANIFEST, mode: '0600', content: manifest([kubeVipPod(endpoint)]) }]
+function staticPods(spec: BuiltSpec, machine: Machine): readonly NodeFile[] {
+  if (machine.role !== 'control-plane' || spec.endpoint.keptBy !== 'kube-vip') return []
+  return kubeVipFiles(spec, [spec.endpoint.host])
+}
+
+/** kube-vip splits its address at commas (`startNetworking` in pkg/cluster/cluster.go). */
+function kubeVipFiles({ endpoint }: BuiltSpec, addresses: readonly string[]): readonly NodeFile[] {
+  const pod = kubeVipPod({ ...endpoint, host: addresses.join(',') })
+  return [{ path: KUBE_VIP_MANIFEST, mode: '0600', content: manifest([pod]) }]
 }
 
 /**
@@ -115,8 +129,8 @@ function clusterConfiguration(spec: BuiltSpec, kubernetes: Kubeadm): KubeadmDocu
     kind: 'ClusterConfiguration',
     clusterName: spec.name,
     kubernetesVersion: `v${kubernetes.version}`,
-    // Set even for a single control plane, because adding it later requires new certificates.
-    controlPlaneEndpoint: `${bracketed(spec.endpoint.host)}:${spec.endpoint.port}`,
+    // Set even for a single control plane, because kubeadm joins no other without it.
+    controlPlaneEndpoint: formatEndpoint(spec.endpoint),
     networking: {
       dnsDomain: spec.network.dnsDomain,
       podSubnet: spec.network.pods,
@@ -149,8 +163,4 @@ function kubeletConfiguration(spec: BuiltSpec, kubernetes: Kubeadm): KubeadmDocu
 function extraArgs(flags: Readonly<Record<string, string>>): object | undefined {
   const list = Object.entries(flags).flatMap(([name, value]) => (value === '' ? [] : [{ name, value }]))
   return list.length === 0 ? undefined : { extraArgs: list }
-}
-
-function bracketed(host: string): string {
-  return host.includes(':') ? `[${host}]` : host
 }

@@ -12,6 +12,7 @@ import { imageKey } from '../../../src/core/providers/proxmox/plan.ts'
 import { kubeVipDigest } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import { REPLACED_LABEL } from '../../../src/core/model/steps/node.ts'
+import { formatEndpoint } from '../../../src/core/model/steps/endpoint.ts'
 import type { K3sConfig } from '../../../src/core/model/steps/k3s.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
 
@@ -68,7 +69,23 @@ export function factsAfter(step: Step, facts: Facts): Facts {
     case 'reboot-host':
     case 'find-gpu-driver':
     case 'await-mig':
+    case 'await-endpoint':
+    case 'certify-endpoint':
+    case 'switch-endpoint':
+    case 'store-endpoint':
       return facts
+    case 'begin-endpoint-move':
+      return withKubernetes(facts, (kubernetes) => ({
+        ...kubernetes,
+        endpointsInUse: [...step.from, formatEndpoint(step.endpoint)].filter(
+          (one) => one !== kubernetes.made?.endpoint,
+        ),
+      }))
+    case 'finish-endpoint-move':
+      return withKubernetes(facts, ({ endpointsInUse: _, ...kubernetes }) => ({
+        ...kubernetes,
+        made: { ...kubernetes.made, endpoint: formatEndpoint(step.endpoint) },
+      }))
     case 'await-host':
       return withHost(facts, step.target.machine, (host) => ({ kubeadm: 'none', ...host, reachable: true }))
     case 'prepare-host':

@@ -13,8 +13,7 @@ import { bucketAddress } from '../../../src/core/model/runner-policy.ts'
 import { createDialer } from '../../../runner/clients/dial.ts'
 import { readEgress } from '../../../runner/clients/egress-connections.ts'
 import type { RunnerConfig } from '../../../runner/config.ts'
-import { kubeClient } from '../../../runner/clients/kube-client.ts'
-import type { KubeApi } from '../../../runner/clients/kube-api.ts'
+import { type AdminClients, adminClients } from '../../../runner/clients/kube/admin-clients.ts'
 import type { LanKeys } from '../../../runner/state/keys.ts'
 import type { Lan } from '../../../runner/lan/lan.ts'
 import { fetchedSources } from '../../../runner/clients/source-fetch.ts'
@@ -199,7 +198,17 @@ export async function simulatedSite(options: SiteOptions = {}) {
   const keys = await memoryKeys(site)
   const folder = mkdtempSync(join(tmpdir(), 'slipway-bare-'))
   const dial = createDialer(world.lan.socksUrl)
-  let client: { readonly kubeconfig: string; readonly api: KubeApi } | undefined
+  const clients: AdminClients[] = []
+  const kubeOf = (wanted: BuiltSpec): Lan['kube'] => {
+    const own = adminClients(wanted, dial, hasty)
+    clients.push(own)
+    return async (server) => {
+      const kubeconfig = keys.kubeconfig()
+      if (kubeconfig === undefined)
+        throw new Problem({ code: 'kube.no-credentials', what: 'no kubeconfig yet', retry: 'later' })
+      return await own.get(kubeconfig, server)
+    }
+  }
   let tailnetKey: string | undefined
   const remote = sshRemote(dial, keys)
   const lan: Lan = {
@@ -218,16 +227,7 @@ export async function simulatedSite(options: SiteOptions = {}) {
     },
     egress: (egress) =>
       readEgress({ file: 'runner.yaml', connections: options.connections ?? {} }, egress, spec.mirrors),
-    kube: async () => {
-      const kubeconfig = keys.kubeconfig()
-      if (kubeconfig === undefined)
-        throw new Problem({ code: 'kube.no-credentials', what: 'no kubeconfig yet', retry: 'later' })
-      if (client?.kubeconfig !== kubeconfig) {
-        await client?.api.close()
-        client = { kubeconfig, api: kubeClient(kubeconfig, dial, hasty) }
-      }
-      return client.api
-    },
+    kube: kubeOf(spec),
     sources: fetchedSources(dial, keys, HELM),
     keys,
     backups: fileBackups(fileKeystore(folder), 'local', spec.name),
@@ -260,7 +260,11 @@ export async function simulatedSite(options: SiteOptions = {}) {
     /** Changes the spec. Returns it with a LAN and a plan from the current facts and those from `before`. */
     changed(change: (text: string) => string) {
       const wanted = specOf(change(text))
-      const hands: Lan = { ...lan, spec: wanted }
+      const hands: Lan = {
+        ...lan,
+        spec: wanted,
+        ...(wanted.endpoint.host === spec.endpoint.host ? {} : { kube: kubeOf(wanted) }),
+      }
       return {
         hands,
         plan: async (before?: Facts) =>
@@ -293,7 +297,7 @@ export async function simulatedSite(options: SiteOptions = {}) {
       return { outcome, events, done }
     },
     async [Symbol.asyncDispose]() {
-      await client?.api.close()
+      await Promise.all(clients.map((one) => one.close()))
       await remote.close()
       await world.close()
       rmSync(folder, { recursive: true, force: true })

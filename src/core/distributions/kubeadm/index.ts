@@ -7,6 +7,7 @@ import { checkGatesDuringUpgrade, planFeatureGates } from './feature-gates.ts'
 import { checkNodeLocalDns, checkRuntime, ignoredSettingNotes } from './immutable-settings.ts'
 import { kubeadmLifecycle } from './lifecycle.ts'
 import { planOidc } from './oidc.ts'
+import { kubeadmEndpoint } from './plan-endpoint.ts'
 import { planKubeVip } from './plan-kube-vip.ts'
 import { kubeadmSpec } from './spec.ts'
 import { checkContainerdPackage } from './containerd-package.ts'
@@ -33,6 +34,7 @@ export const kubeadm: Distribution<Kubeadm> = {
     planOidc(context, draft)
     planKubeVip(context, draft)
   },
+  endpoint: kubeadmEndpoint,
   notes: ignoredSettingNotes,
   describePreparation,
 }

@@ -1,5 +1,5 @@
 import type { SshTarget } from './host.ts'
-import type { ClusterEndpoint } from './kubeadm.ts'
+import type { ClusterEndpoint } from './endpoint.ts'
 import { defineStep } from './definition.ts'
 
 /** Settings for K3s's `config.yaml`, keyed by flag name. They hold no secret: the token has its own file. */

@@ -1,11 +1,7 @@
 import type { GateFlags } from '../facts.ts'
 import type { AptRepository, SshTarget } from './host.ts'
 import { defineStep } from './definition.ts'
-
-export interface ClusterEndpoint {
-  readonly host: string
-  readonly port: number
-}
+import type { ClusterEndpoint } from './endpoint.ts'
 
 /** Steps for kubeadm clusters. The runner generates tokens and certificate keys, which are never part of a plan. */
 export const kubeadmSteps = {
@@ -91,9 +87,52 @@ export const kubeadmSteps = {
     readonly mark: string
     readonly cluster: string
     readonly files: readonly { readonly path: string; readonly mode: string; readonly content: string }[]
+    /** The manifest has an address that no control plane announces yet. The step stops if another device has it. */
+    readonly claimsAddress?: true
   }>({
     label: ['updating kube-vip', 'kube-vip updated'],
     seconds: 30,
+    role: 'configure',
+  }),
+  /** Adds names to one API server's certificate, keeps those that it has, and waits until the server has reloaded it. */
+  'certify-endpoint': defineStep<{
+    readonly target: SshTarget
+    readonly mark: string
+    readonly cluster: string
+    /** The new endpoint's address or name. */
+    readonly host: string
+    readonly names: readonly string[]
+  }>({
+    label: ['extending its certificate', 'certificate extended'],
+    seconds: 5,
+    role: 'configure',
+  }),
+  /** Points one node's kubeconfigs at the new endpoint. If the kubelet's changes, it restarts and must report again. */
+  'switch-endpoint': defineStep<{
+    readonly target: SshTarget
+    readonly mark: string
+    readonly cluster: string
+    readonly role: 'control-plane' | 'worker'
+    readonly endpoint: ClusterEndpoint
+  }>({
+    label: ['switching to the new endpoint', 'uses the new endpoint'],
+    seconds: 15,
+    controlPlaneSeconds: 2,
+    role: 'configure',
+  }),
+  /**
+   * Checks that every node has switched, stores the new endpoint in the ConfigMaps `kubeadm-config`, `cluster-info` and
+   * `kube-proxy`, and restarts kube-proxy.
+   */
+  'store-endpoint': defineStep<{
+    readonly cluster: string
+    readonly endpoint: ClusterEndpoint
+    /** For the certificates of control planes that join later. */
+    readonly names: readonly string[]
+    readonly nodes: readonly { readonly role: 'control-plane' | 'worker'; readonly target: SshTarget }[]
+  }>({
+    label: ['storing the new endpoint', 'new endpoint stored'],
+    seconds: 20,
     role: 'configure',
   }),
   /**

@@ -9,7 +9,7 @@ import { clusterOr } from '../../model/facts/observations.ts'
 /** Rejects changes to settings that are fixed at cluster creation. Applying one would break the nodes one by one. */
 export function checkImmutableSettings(context: PlanContext): readonly ProblemFields[] {
   const { spec, facts } = context
-  const { name, network, endpoint } = spec
+  const { name, network } = spec
   const { made: created, components = {} } = clusterOr(facts, 'last-seen') ?? {}
   const checkRange = (range: 'pods' | 'services', fits: typeof contains): readonly ProblemFields[] => {
     const [observed, desired] = [created?.[range], network[range]]
@@ -26,7 +26,6 @@ export function checkImmutableSettings(context: PlanContext): readonly ProblemFi
     ...checkImmutable(name, 'network.cni.kind', cni, network.cni.kind),
     ...checkNodePrefix(context),
     ...checkImmutable(name, 'network.dnsDomain', created?.dnsDomain, network.dnsDomain),
-    ...checkImmutable(name, 'endpoint', created?.endpoint, `${endpoint.host}:${endpoint.port}`),
   ]
 }
 

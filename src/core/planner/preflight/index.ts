@@ -11,6 +11,7 @@ import {
   type PlanContext,
 } from '../../planning/context.ts'
 import { checkReplacementOutage } from '../control-planes/checks.ts'
+import { checkEndpointMove } from '../endpoint/check-move.ts'
 import { engineHosts } from '../gitops.ts'
 import { checkReusedAddresses } from '../removal.ts'
 import { checkRemainingCapacity } from './capacity.ts'
@@ -53,6 +54,7 @@ export function preflight(context: PlanContext, repaired?: readonly MachineView[
     ...checkCniChange(context),
     ...checkEngineChange(context),
     ...checkImmutableSettings(context),
+    ...checkEndpointMove(context),
     ...checkUpgradePath(context),
     ...checkCiliumUpgrade(context),
   ]

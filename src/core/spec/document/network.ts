@@ -135,6 +135,8 @@ export const endpoint = spelled(
         .default([])
         .describe("Additional names and addresses for the API server's certificate."),
     })
-    .describe("The Kubernetes API endpoint. With a single control plane, it defaults to that machine's address."),
+    .describe(
+      "The Kubernetes API endpoint. With a single control plane, it defaults to that machine's address. Changing it moves a running cluster to the new endpoint.",
+    ),
   endpointSpelling,
 )

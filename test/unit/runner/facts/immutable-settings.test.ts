@@ -12,7 +12,12 @@ const CHANGES = {
   'network.cni.kind': ['kind: flannel', 'kind: cilium'],
 } as const
 /** The settings per distribution. With kubeadm, Flannel is a component, and changing it is rejected as such. */
-const ONLY = { 'kubernetes.runtime': 'kubeadm', 'kubernetes.secretsEncryption': 'k3s', 'network.cni.kind': 'k3s' }
+const ONLY = {
+  endpoint: 'k3s',
+  'kubernetes.runtime': 'kubeadm',
+  'kubernetes.secretsEncryption': 'k3s',
+  'network.cni.kind': 'k3s',
+}
 
 test.each(['kubeadm', 'k3s'])(
   'a %s cluster reports its immutable settings, and plans cannot change them',

@@ -1,5 +1,7 @@
 import type { ClusterInit, KubeCluster, KubeWorld } from '../../../../sim/kube/cluster.ts'
 
+const LEAF = { pem: 'certificate\n', keyPem: 'key\n' }
+
 /** A minimal Kubernetes for hosts: one cluster that admits known tokens and records its calls. */
 export interface FakeKube extends KubeWorld {
   readonly inits: ClusterInit[]
@@ -42,6 +44,11 @@ export function fakeKube(): FakeKube {
     upgradeNode: () => undefined,
     saveEtcd: () => '{"revision":1,"objects":[]}',
     loadEtcd: () => undefined,
+    virtualIps: () => undefined,
+    issueServing: async () => LEAF,
+    serving: () => LEAF,
+    reloadServing: () => undefined,
+    presents: () => true,
     staticPods: () => undefined,
     renew: async () => new Map(),
     restarted: () => undefined,
