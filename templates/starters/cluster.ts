@@ -25,8 +25,9 @@ export const STARTER_SHAPE: ClusterShape = {
 
 export const machineCount = ({ controlPlanes, workers }: ClusterShape): number => controlPlanes + workers
 
-/** Several control planes share one more address for the API, after those of the machines. */
-export const addressCount = (shape: ClusterShape): number => machineCount(shape) + (shape.controlPlanes > 1 ? 1 : 0)
+/** Several control planes share one more address for the API, after those of the machines, unless `endpoint` names it. */
+export const addressCount = (shape: ClusterShape, endpoint: string | undefined): number =>
+  machineCount(shape) + (shape.controlPlanes > 1 && endpoint === undefined ? 1 : 0)
 
 /** The answers that `slipway init` needs for a cluster on Proxmox. */
 export interface StarterAnswers {
@@ -56,6 +57,8 @@ export interface StarterAnswers {
   readonly firstAddress: string
   /** The first of the consecutive VM IDs. */
   readonly firstId: number
+  /** A virtual address for the API, which kube-vip serves. */
+  readonly endpoint?: string | undefined
   readonly engine: 'flux' | 'argocd' | 'fleet'
   /** age recipients that backups are encrypted to. Without them, backups are not configured. */
   readonly recovery?: readonly string[]
@@ -78,10 +81,7 @@ export const STARTER: StarterAnswers = {
 /** A valid `cluster.yaml` for VMs on Proxmox. */
 export function starterCluster(answers: StarterAnswers = STARTER): string {
   const { pool, vlan, authorizedKey, imageStorage, shape = STARTER_SHAPE } = answers
-  const endpoint =
-    shape.controlPlanes > 1
-      ? `  endpoint: { address: ${addressAt(answers, machineCount(shape))}, managedBy: kube-vip } # the control planes share this address\n`
-      : ''
+  const endpoint = answers.endpoint ?? (shape.controlPlanes > 1 ? addressAt(answers, machineCount(shape)) : undefined)
   const machines = [
     vmEntry(
       answers,
@@ -95,8 +95,8 @@ export function starterCluster(answers: StarterAnswers = STARTER): string {
     ),
   ]
   return clusterYaml(
-    { ...answers, distribution: answers.distribution ?? 'kubeadm' },
-    `${endpoint}  providers:
+    { ...answers, endpoint, distribution: answers.distribution ?? 'kubeadm' },
+    `  providers:
     pve:
       kind: proxmox
       connection: ${answers.connection} # its URL and API token are in runner.yaml, outside this repository
@@ -150,7 +150,7 @@ export interface StarterHost {
   readonly hostKey: string
 }
 
-export interface HostAnswers extends Pick<StarterAnswers, 'name' | 'engine' | 'recovery'> {
+export interface HostAnswers extends Pick<StarterAnswers, 'name' | 'engine' | 'recovery' | 'endpoint'> {
   readonly distribution: 'kubeadm' | 'k3s'
   /** The first host becomes the control plane. */
   readonly hosts: readonly StarterHost[]
@@ -177,9 +177,13 @@ ${machines.join('')}`,
   )
 }
 
-type CommonAnswers = Pick<HostAnswers, 'name' | 'engine' | 'recovery' | 'distribution'>
+type CommonAnswers = Pick<HostAnswers, 'name' | 'engine' | 'recovery' | 'distribution' | 'endpoint'>
 
-function clusterYaml({ name, engine, recovery, distribution }: CommonAnswers, machines: string): string {
+function clusterYaml({ name, engine, recovery, distribution, endpoint }: CommonAnswers, machines: string): string {
+  const shared =
+    endpoint === undefined
+      ? ''
+      : `  endpoint: { address: ${endpoint}, managedBy: kube-vip } # the control planes share this address\n`
   // Flux decrypts SOPS files by itself. The other engines need an operator, which is the user's choice.
   const secrets = engine === 'flux' && recovery !== undefined ? ', secrets: { sops: true, separate: true }' : ''
   return `# yaml-language-server: $schema=../../${CLUSTER_SCHEMA_FILE}
@@ -194,7 +198,7 @@ spec:
     pods: 10.244.0.0/16 # must not overlap another network, and cannot be changed later
     services: 10.96.0.0/16
     cni: { kind: flannel }
-${machines}  upgrades: { osPackages: security } # plans include security updates; automatic updates are turned off
+${shared}${machines}  upgrades: { osPackages: security } # plans include security updates; automatic updates are turned off
   storage: { retainDeleted: 7d } # a volume's data is kept this long after its claim is deleted
   gitops: { engine: ${engine}${secrets} }
 ${

@@ -146,6 +146,7 @@ export async function followFirstTutorial(options: TutorialOptions, variables: N
   await setup.answer('How large is a worker?')
   await setup.answer('Which is the first address?', `${network.address(11)}/24\r`)
   await setup.answer('What is their gateway?')
+  await setup.answer('A virtual address for the API?')
   await setup.answer('When may nodes restart')
   await setup.answer('Which previews')
   await setup.answer('Where should backups be copied?')

@@ -1,6 +1,6 @@
 import { terminalProblems } from '../../core/report/terminal.ts'
 import type { CommandSpec } from '../command.ts'
-import { SHAPE_OPTIONS } from '../init/cluster-shape.ts'
+import { SHAPE_OPTIONS, VIRTUAL_ADDRESS_OPTION } from '../init/cluster-shape.ts'
 import { type InitOptions, initRepository } from '../init/init-repository.ts'
 import { openWorkspace } from '../workspace/clusters.ts'
 
@@ -16,6 +16,7 @@ export const init: CommandSpec<InitOptions> = {
     ['--port <number>', 'SSH port of the hosts that name none (default: 22)'],
     ['--distribution <name>', 'Kubernetes distribution: `kubeadm` or `k3s` (default: kubeadm)'],
     ...SHAPE_OPTIONS,
+    VIRTUAL_ADDRESS_OPTION,
     ['--connection <name>', 'Name of the Proxmox connection in runner.yaml (default: lab)'],
     ['--node <name>', 'Proxmox node (default: pve1)'],
     ['--storage <name>', 'Proxmox storage for disks (default: local-lvm)'],

@@ -22,6 +22,12 @@ export const SHAPE_OPTIONS = [
   ['--worker-size <size>', 'Cores, memory and disk of each worker (default: `4,8GiB,60GiB`)'],
 ] as const
 
+/** Unlike the options above, it also applies to existing hosts. */
+export const VIRTUAL_ADDRESS_OPTION = [
+  '--endpoint <address>',
+  "Unused address that kube-vip serves for the API (default: a single control plane's own; for three, the one after the VMs')",
+] as const
+
 /** More is most likely a typo. The cluster file takes any number. */
 const MAX_WORKERS = 50
 const AMOUNT = String.raw`(\d+(?:\.\d+)? ?[MGT](?:i?B|i)?)`

@@ -34,6 +34,7 @@ export interface StarterOptions extends ShapeOptions {
   readonly storage?: string
   readonly imageStorage?: string
   readonly bridge?: string
+  readonly endpoint?: string | undefined
   readonly gateway?: string
   readonly firstAddress?: string
   readonly firstId?: string
@@ -72,6 +73,12 @@ export function starterOf(
   const distribution = given.distribution?.toLowerCase() ?? 'kubeadm'
   if (distribution !== 'kubeadm' && distribution !== 'k3s')
     throw invalidOption(`"${given.distribution}" is not a supported distribution`, 'Use kubeadm or k3s.')
+  const { endpoint } = given
+  if (endpoint !== undefined && parseAddress(endpoint) === undefined)
+    throw invalidOption(
+      `"${endpoint}" is not a valid address`,
+      'Pass --endpoint an unused IPv4 address, such as 10.4.0.10.',
+    )
   if (given.host !== undefined) {
     const vmOption =
       Object.entries({ '--pool': given.pool, '--vlan': given.vlan, '--ssh-key': given.sshKey }).find(
@@ -80,7 +87,7 @@ export function starterOf(
     if (vmOption !== undefined)
       throw invalidOption(`${vmOption} applies only to Proxmox VMs`, `Remove ${vmOption} or --host.`)
     const hosts = given.host.map((text) => hostOf(text, given.port, files.knownHosts))
-    const answers: HostAnswers = { name, engine, distribution, hosts }
+    const answers: HostAnswers = { name, engine, distribution, hosts, endpoint }
     const names = hosts.map(({ address }) => address).filter((address) => parseAddress(address) === undefined)
     return {
       cluster: (recovery) => starterOnHosts({ ...answers, ...(recovery && { recovery }) }),
@@ -101,6 +108,7 @@ export function starterOf(
   const answers = {
     ...answersOf({ name, engine }, given, others),
     distribution,
+    endpoint,
     ...(own && { authorizedKey: own.key }),
   } as const
   return {
@@ -162,7 +170,7 @@ function answersOf({ name, engine }: Named, given: StarterOptions, others: reado
     return text ?? fallback
   }
   const shape = shapeOf(given)
-  const firstAddress = given.firstAddress ?? freeAddress(others, addressCount(shape))
+  const firstAddress = given.firstAddress ?? freeAddress(others, addressCount(shape, given.endpoint))
   if (firstAddress.toLowerCase() === 'dhcp')
     throw invalidOption('DHCP is not supported for VMs', `Pass a static address such as ${STARTER.firstAddress}.`)
   const first = parseInterface(firstAddress)

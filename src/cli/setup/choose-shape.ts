@@ -1,16 +1,40 @@
 import { STARTER_SHAPE } from '../../../templates/starters/cluster.ts'
+import { parseAddress } from '../../core/base/ipv4.ts'
 import { describeSize, SHAPE_RULES, type ShapeOptions, shapeOf } from '../init/cluster-shape.ts'
 import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
 
 export function chooseDistribution({ distribution }: SetupOptions, dialog: Dialog): Promise<string> {
   return dialog.select({
-    message: 'Which Kubernetes distribution?',
+    message: 'Which Kubernetes distribution? This cannot be changed later (docs/reference/permanent-choices.md)',
     flag: '--distribution',
     given: distribution?.toLowerCase(),
     choices: { kubeadm: 'kubeadm: upstream Kubernetes', k3s: 'K3s: a single binary that needs less memory' },
     initial: 'kubeadm',
   })
+}
+
+/**
+ * Offers a single control plane a virtual address. The default is none, because only the user knows which is unused.
+ * @param isTaken - True for an address that is known to be in use.
+ */
+export async function chooseEndpoint(
+  options: SetupOptions,
+  dialog: Dialog,
+  isTaken: (address: number) => boolean = () => false,
+): Promise<string | undefined> {
+  const answer = await dialog.text({
+    message: 'A virtual address for the API? It outlives the control plane. Give an unused one, or add it later',
+    flag: '--endpoint',
+    given: options.endpoint,
+    initial: 'none',
+    validate(text) {
+      const address = parseAddress(text)
+      if (address === undefined) return /^(?:none|no)?$/i.test(text) ? undefined : 'must be an IPv4 address, or none'
+      return isTaken(address) ? 'must be unused, but a cluster, a Proxmox node or the gateway has it' : undefined
+    },
+  })
+  return parseAddress(answer) === undefined ? undefined : answer
 }
 
 /** Asks for the number of VMs and their sizes. */

@@ -1,4 +1,4 @@
-import { SHAPE_OPTIONS, type ShapeOptions } from '../init/cluster-shape.ts'
+import { SHAPE_OPTIONS, type ShapeOptions, VIRTUAL_ADDRESS_OPTION } from '../init/cluster-shape.ts'
 
 export const MODES = {
   up: 'On this machine, without a public address',
@@ -38,6 +38,7 @@ export interface SetupOptions extends ShapeOptions {
   readonly vlan?: string
   readonly sshKey?: string
   readonly firstAddress?: string
+  readonly endpoint?: string
   readonly gateway?: string
   readonly firstId?: string
   readonly engine?: string
@@ -84,6 +85,7 @@ export const SETUP_OPTIONS = [
   ['--root <namespace/name>', "Which of that cluster's GitOps roots to follow, if it has several"],
   ['--distribution <name>', 'Kubernetes distribution: `kubeadm` or `k3s` (default: kubeadm)'],
   ...SHAPE_OPTIONS,
+  VIRTUAL_ADDRESS_OPTION,
   ['--proxy <url>', 'SOCKS5 proxy through which the machines are reached, such as `socks5h://127.0.0.1:1055`'],
   ['--proxmox-url <url>', 'Address of any Proxmox node, such as `pve1.lan`'],
   ['--fingerprint <sha256>', 'Expected fingerprint of its certificate, unless a trusted CA has signed it'],

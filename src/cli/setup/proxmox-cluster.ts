@@ -12,7 +12,7 @@ import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { formatAddress, parseAddress, parseInterface, subnetOf } from '../../core/base/ipv4.ts'
 import { addressSpelling, interfaceSpelling } from '../../core/spec/normalize/names.ts'
 import type { Spelling } from '../../core/spec/normalize/spelling.ts'
-import { chooseShape } from './choose-shape.ts'
+import { chooseEndpoint, chooseShape } from './choose-shape.ts'
 import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
 import { shapeOf } from '../init/cluster-shape.ts'
@@ -73,7 +73,7 @@ export async function proposeProxmoxCluster(
   const candidates = placements.nodes.filter(({ name }) => options.node === undefined || name === node)
   const answers = await chooseShape(options, dialog)
   const shape = shapeOf(answers)
-  const [machines, addresses] = [machineCount(shape), addressCount(shape)]
+  const [machines, addresses] = [machineCount(shape), addressCount(shape, options.endpoint)]
   const vmNodes = placeVms(shape, candidates, node, dialog)
   const network = bridges.find(({ iface }) => iface === bridge)
   // Only the user knows which addresses DHCP hands out, so there is no default.
@@ -82,6 +82,7 @@ export async function proposeProxmoxCluster(
     dialog.info(
       `The cluster needs ${addresses === 1 ? 'one address' : `${addresses} consecutive addresses`} on ${bridge}${subnet}, unused and outside the DHCP range.${addresses > machines ? ' The last one is for the Kubernetes API.' : ''}`,
     )
+  const inUse = [...placements.addresses, network?.gateway ?? '']
   const typedAddress = await dialog.text({
     message: 'Which is the first address?',
     flag: '--first-address',
@@ -90,10 +91,7 @@ export async function proposeProxmoxCluster(
     validate(text) {
       const first = parseInterface(canonical(interfaceSpelling, text))
       if (first === undefined) return 'must be an address with a prefix length, such as 192.168.1.21/24'
-      const taken = takenStarterAddress(first.address, addresses, others, [
-        ...placements.addresses,
-        network?.gateway ?? '',
-      ])
+      const taken = takenStarterAddress(first.address, addresses, others, inUse)
       return taken && `must start an unused range, but a cluster, a Proxmox node or the gateway has ${taken}`
     },
   })
@@ -110,6 +108,10 @@ export async function proposeProxmoxCluster(
     validate: (text) =>
       parseAddress(canonical(addressSpelling, text)) === undefined ? 'must be an IPv4 address' : undefined,
   })
+  const endpoint =
+    shape.controlPlanes === 1 || options.endpoint !== undefined
+      ? await chooseEndpoint(options, dialog, (address) => takenStarterAddress(address, 1, others, inUse) !== undefined)
+      : undefined
   const firstId = await dialog.text({
     message: `Which is the first VM id? The cluster needs ${machines} in a row.`,
     flag: '--first-id',
@@ -126,6 +128,7 @@ export async function proposeProxmoxCluster(
     bridge,
     firstAddress,
     gateway: canonical(addressSpelling, gateway),
+    endpoint,
     firstId,
   }
 }

@@ -11,7 +11,7 @@ import { shapeFlags } from '../init/cluster-shape.ts'
 import { type InitOptions, initRepository } from '../init/init-repository.ts'
 import { InvalidHost } from '../init/invalid-option.ts'
 import { clustersIn, type ParsedCluster, readCluster, readClusters } from '../workspace/clusters.ts'
-import { chooseDistribution } from './choose-shape.ts'
+import { chooseDistribution, chooseEndpoint } from './choose-shape.ts'
 import { cancelled, type Dialog } from './dialog.ts'
 import { importIntoSetup } from './import/setup-dialog.ts'
 import { chooseMaintenanceWindow } from './maintenance-window.ts'
@@ -100,7 +100,7 @@ type Source = keyof typeof SOURCES
 function machineSuspects(problem: Problem): readonly string[] {
   const { code } = problem
   if (code === 'proxmox.refused') return ['--node']
-  if (code === 'cli.spec') return ['--host', '--first-address', '--gateway']
+  if (code === 'cli.spec') return ['--host', '--first-address', '--gateway', '--endpoint']
   // Other invalid options, such as --engine, come from the command line.
   return code === 'cli.host-key' || problem instanceof InvalidHost ? ['--host'] : []
 }
@@ -140,7 +140,7 @@ async function chooseMachines(
   others: readonly ClusterSpec[],
 ): Promise<InitOptions> {
   const { options } = call
-  if (options.host !== undefined) return { host: options.host }
+  if (options.host !== undefined) return { host: options.host, endpoint: await chooseEndpoint(options, dialog) }
   if (source === 'hosts') {
     const hosts = await dialog.text({
       message: 'Which hosts? The first becomes the control plane.',
@@ -148,7 +148,7 @@ async function chooseMachines(
       example: 'ada@192.168.1.20 ada@mini.lan',
       validate: (text) => (/\w/.test(text) ? undefined : 'must name at least one host, as USER@HOST or USER@HOST:PORT'),
     })
-    return { host: hosts.split(/[\s,]+/).filter(Boolean) }
+    return { host: hosts.split(/[\s,]+/).filter(Boolean), endpoint: await chooseEndpoint(options, dialog) }
   }
   const [known] = Object.entries(runner?.connections ?? {}).flatMap(([name, connection]) =>
     connection.kind === 'proxmox' ? [{ name, connection }] : [],

@@ -26,8 +26,12 @@ export function starterRunner(answers: StarterAnswers): StarterRunner {
   const { address: first = 0, prefix = 32 } = parseInterface(answers.firstAddress) ?? {}
   const vmids = `${firstId}-${firstId + machineCount(shape) - 1 + SPARE_VMS}`
   const broadcast = subnetOf(first, prefix).base + 2 ** (32 - prefix) - 1
-  const following = Array.from({ length: SPARE_VMS + 1 }, (_, step) => first + addressCount(shape) + step)
-  const spare = following.filter((address) => address < broadcast && address !== parseAddress(answers.gateway))
+  const taken = [answers.gateway, answers.endpoint ?? ''].map(parseAddress)
+  const following = Array.from(
+    { length: SPARE_VMS + taken.length },
+    (_, step) => first + addressCount(shape, answers.endpoint) + step,
+  )
+  const spare = following.filter((address) => address < broadcast && !taken.includes(address))
   const own = Array.from({ length: machineCount(shape) }, (_, step) => first + step)
   const hosts = [...own, ...spare.slice(0, SPARE_VMS)].map(formatAddress)
   return {

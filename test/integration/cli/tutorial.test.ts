@@ -71,6 +71,7 @@ test('the tutorial leads from install to a plan comment in the 10 actions that i
   await setup.answer('How large is a worker?')
   await setup.answer('Which is the first address?', '10.4.0.11/24\r')
   await setup.answer('What is their gateway?')
+  await setup.answer('A virtual address for the API?')
   await setup.answer('When may nodes restart')
   await setup.answer('Which previews')
   await setup.answer('Where should backups be copied?')

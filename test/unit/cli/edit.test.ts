@@ -399,7 +399,7 @@ describe('node replace', () => {
     ['--endpoint 10.4.0.9', 'w-1', SPEC, 'does not move the API endpoint'],
     ['--name mini', 'nuc', SPEC, 'Pass --host'],
     ['--image debian-13', 'w-1', SPEC.replace('image: debian-13', 'template: 9000'), 'providers.pve.template'],
-    ['--name cp-2', 'cp-1', k3s('\n    datastore: sqlite'), 'Create another cluster'],
+    ['--name cp-2', 'cp-1', k3s('\n    datastore: sqlite'), 'Leave SQLite'],
     ['--name cp-2', 'cp-1', k3s('\n    tailnet: { connection: ts }'), 'managedBy: external'],
     ['--name w-5', 'w-1', SPEC.replace('[pve1, pve2]', "'pve1, pve2'"), 'would also change w-2'],
     ['--name w-5', 'w-1', `\`\`\`yaml\n${SPEC}\`\`\`\n`, 'not a plain YAML list'],

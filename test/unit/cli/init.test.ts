@@ -63,6 +63,14 @@ test('leaves room for more VMs in the example runner.yaml, without the gateway a
   })
 })
 
+test('gives a single control plane a virtual address, which is not left for another VM', async () => {
+  using repository = temporaryRepository()
+  await slipway(repository.folder, ['init', '--endpoint', '10.4.0.14'])
+  const read = (file: string) => readFileSync(join(repository.folder, file), 'utf8')
+  expect(read('clusters/home/cluster.yaml')).toContain('endpoint: { address: 10.4.0.14, managedBy: kube-vip }')
+  expect(read('runner.example.yaml')).toMatch(/10\.4\.0\.13,\s+10\.4\.0\.15/)
+})
+
 test('omits the pool and the key on request, and counts addresses across an octet', async () => {
   const steps = await initSteps(['--pool', 'none', '--ssh-key', 'none', '--first-address', '10.4.0.255/16'])
   expect(steps.get('create-vm/w-1')).toMatchObject({ address: '10.4.1.0/16', authorizedKeys: [] })
@@ -92,6 +100,7 @@ test.each([
   ['--host 10.4.0.1:70000', 'SSH port'],
   ['--host ada@fd00::1', 'IPv6'],
   ['--first-address dhcp', 'DHCP'],
+  ['--endpoint k8s.lan', 'unused IPv4 address'],
   ['--ssh-key missing', '--ssh-key'],
   ['--control-planes 2', '1 or 3'],
   ['--workers 51', 'from 0 to 50'],

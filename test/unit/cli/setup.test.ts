@@ -175,8 +175,10 @@ test('setup asks again for each wrong answer, and for no other', async () => {
     ['large is a worker', retype('2 cores, 4 GB RAM, 30G')],
     ['first address', retype('10.4.0.254/24')],
     ['gateway', '\r'],
+    ['virtual address', '\r'],
     ['first address', retype('10.4.0.11 / 255.255.255.0')],
     ['gateway', retype('10.4.0.1/24')],
+    ['virtual address', retype('10.4.0.10')],
     ['security updates', retype('sun 02:00-05:00')],
     ['Which previews', retype('hosts, dry-run')],
     ['backups', '\r'],
@@ -189,6 +191,8 @@ test('setup asks again for each wrong answer, and for no other', async () => {
   expect(readRunnerConfig(place.path('runner.yaml')).previews).toEqual({ hosts: true, dryRun: true })
   expect(place.read('clusters/home/cluster.yaml')).toMatch(/gateway: 10\.4\.0\.1\s.*address: 10\.4\.0\.11\/24\s/s)
   expect(place.read('clusters/home/cluster.yaml')).toMatch(/k3s.*w-\{1\.\.3\}.*cores: 2\s+memory: 4GiB\s+disk: 30GiB/s)
+  expect(place.read('clusters/home/cluster.yaml')).toContain('endpoint: { address: 10.4.0.10, managedBy: kube-vip }')
+  expect(typed.screen()).toContain('permanent-choices.md')
   expect(out.split('Token:')).toHaveLength(place.read('.slipway/prepare-proxmox.sh').split('Token:').length)
   expect(typed.screen() + out).not.toContain(token)
   expect(existsSync(place.path('.slipway/setup-answers.json'))).toBe(false)
@@ -399,6 +403,7 @@ test('setup asks again for the address of GitHub Enterprise Server, and for host
     ['machines come from', '\u001B[B\r'],
     ['distribution', '\r'],
     ['Which hosts', retype('ada@10.4.0.20:ssh')],
+    ['virtual address', '\r'],
     ['Which hosts', retype('ada@10.4.0.20')],
     ['Which hosts', '\u0003'],
   ])
@@ -454,6 +459,9 @@ test('setup and node add choose nodes with room, free ids and addresses, all of 
   using place = await site(forge)
   expect(await place.problem([...proxmox(), '--first-address', '10.4.0.12/24'])).toMatchObject({
     what: expect.stringContaining('has 10.4.0.14'),
+  })
+  expect(await place.problem([...proxmox(), '--endpoint', '10.4.0.14'])).toMatchObject({
+    what: expect.stringContaining('must be unused'),
   })
   const mistyped = await place.setup([...proxmox(), '--first-address', '10.5.0.11/24', '--gateway', '10.4.0.15'])
   expect(mistyped.out).toContain('10.5.0.11/24 is outside the subnet of vmbr0')

@@ -57,8 +57,7 @@ export function shareEndpoint(call: Call<MachineOptions>, spec: BuiltSpec, text:
     throw new Problem({
       code: 'compat.k3s',
       what: `${spec.name} uses SQLite, so no second control plane can join it, not even to replace the first`,
-      remedy:
-        'Create another cluster with `datastore: etcd`, and move your apps to it. See docs/reference/permanent-choices.md.',
+      remedy: 'First convert it to etcd, or rebuild it: see "Leave SQLite" in docs/how-to/k3s.md.',
       retry: 'never',
     })
   const overlay = distributionOf(spec).spec.nodeOverlay(kubernetes)
