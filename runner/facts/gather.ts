@@ -17,6 +17,7 @@ import { machineFacts, providerFacts, readInventories } from './provider-facts.t
 import { withVolumeUsage } from './volume-usage.ts'
 import { withPins } from '../host/host-names.ts'
 import { bucketAddress } from '../../src/core/model/runner-policy.ts'
+import { withManualResizes } from '../../src/core/model/manual-resize.ts'
 import { hasJoined } from '../../src/core/model/membership.ts'
 import { apiOutage, clusterOr, hostOutage, observeHost } from '../../src/core/model/facts/observations.ts'
 import { mayBeInCluster } from '../../src/core/planning/context.ts'
@@ -66,7 +67,7 @@ export async function gatherFacts(
     pendingHosts,
     clusterFacts(lan, pendingHosts),
   ])
-  const machines = withLastSeenHosts(machineFacts(spec, inventories, hosts), before)
+  const machines = withManualResizes(spec, withLastSeenHosts(machineFacts(spec, inventories, hosts), before), before)
   const infrastructure = providerFacts(inventories)
   const destroyed = 'apiSilent' in kubernetes && isDestroyed(spec, lan, machines, infrastructure)
   if (destroyed) lan.keys.forgetKubeconfig()

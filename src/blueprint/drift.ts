@@ -1,5 +1,7 @@
 import type { Difference } from '../core/model/drift.ts'
 import type { Facts, HostFacts } from '../core/model/facts.ts'
+import { describeManualResize } from '../core/model/manual-resize.ts'
+import { getOwn } from '../core/base/records.ts'
 import type { ProblemFields } from '../core/base/problem.ts'
 import { clusterChange } from '../core/report/plan-summary.ts'
 import type { ClusterSpec } from '../core/spec/cluster-spec.ts'
@@ -36,10 +38,18 @@ export function compareWithSpec(spec: ClusterSpec, facts: Facts): Comparison {
     differences: [
       ...plan.machines
         .filter(({ machine, change }) => change !== 'untouched' || unreachable.has(machine))
-        .map(({ machine, summary }) => ({ machine, summary })),
+        .map(({ machine, summary }) => ({ machine, summary, ...howToKeep(spec, facts, machine) })),
       ...(shared === undefined ? [] : [{ summary: shared.summary }]),
     ],
   }
+}
+
+/** The spec was applied, so the VM had the spec's size. */
+function howToKeep(spec: ClusterSpec, facts: Facts, name: string): Pick<Difference, 'keep'> {
+  const machine = spec.machines.find((one) => one.name === name)
+  const vm = getOwn(facts.machines, name)?.vm
+  const keep = machine?.kind === 'vm' && vm ? describeManualResize(spec.name, machine, vm, machine) : undefined
+  return keep === undefined ? {} : { keep }
 }
 
 function maintained({ upgrades: { osPackages } }: ClusterSpec, host: HostFacts): HostFacts {

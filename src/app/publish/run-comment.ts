@@ -61,7 +61,7 @@ export async function runComment(
       inMaintenance: isInMaintenance(enrolled, cluster, now),
       ...(mismatches.length > 0 && { plannerMismatches: mismatches }),
       ...(plan && { steps: plan.steps }),
-      ...(pending && { destroys: pending.destroys }),
+      ...(pending && { plan: { ...pending, destroys: [] }, destroys: pending.destroys }),
       destroyed: job.state === 'succeeded' ? plan?.destroys : undefined,
       ...(durations && { durations }),
       ...(facts && job.state === 'succeeded' && { facts }),

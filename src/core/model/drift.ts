@@ -6,6 +6,8 @@ const Difference = z.object({
   /** Absent for a cluster-wide difference. */
   machine: z.string().exactOptional(),
   summary: z.string(),
+  /** How to keep the difference instead, without a final period. */
+  keep: z.string().exactOptional(),
 })
 export type Difference = Infer<typeof Difference>
 
@@ -17,6 +19,7 @@ export const Drift = z.object({
 export type Drift = Infer<typeof Drift>
 
 /** For example `w-1: start the VM`. */
-export function describeDifference({ machine, summary }: Difference): string {
-  return machine === undefined ? summary : `${machine}: ${summary}`
+export function describeDifference({ machine, summary, keep }: Difference): string {
+  const change = keep === undefined ? summary : `${summary}. ${keep}.`
+  return machine === undefined ? change : `${machine}: ${change}`
 }

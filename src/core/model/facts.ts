@@ -220,6 +220,8 @@ export interface VmFacts extends VmRemovalFacts {
   readonly name: string
   readonly cores: number
   readonly memoryMiB: number
+  /** Its size before it was changed to one that the spec does not have. Only for notes. */
+  readonly resizedFrom?: { readonly cores: number; readonly memoryMiB: number }
   readonly disks: readonly DiskFacts[]
   /** The resource mappings of its PCI devices. Absent if there are none. */
   readonly passthrough?: readonly string[]

@@ -8,6 +8,8 @@ import { certificateNotes, expiredControlPlanes } from './certificates.ts'
 import { isClusterLost, isMember, isRepairOnly, type MachineView, type PlanContext } from '../planning/context.ts'
 import { pendingFixNotes } from './host-recipe.ts'
 import { unusedMirrorNotes } from './mirror-notes.ts'
+import { getOwn } from '../base/records.ts'
+import { describeManualResize } from '../model/manual-resize.ts'
 import { listNames } from '../base/name-list.ts'
 import { unknownUpdateNotes, updatesOffNotes } from './updates.ts'
 import { componentNotes } from './component.ts'
@@ -21,6 +23,7 @@ import { apiOutage, clusterOr, describeLastSeen, hostOutage } from '../model/fac
 /** Warnings that accompany the steps. A note has no final period. */
 export function planNotes(context: PlanContext): readonly string[] {
   return [
+    ...manualResizeNotes(context),
     ...certificateNotes(context),
     ...distributionOf(context.spec).notes(context),
     ...untestedNotes(context),
@@ -49,6 +52,14 @@ export function planNotes(context: PlanContext): readonly string[] {
     ...retentionNotes(context),
     ...pendingFixNotes(context),
   ]
+}
+
+function manualResizeNotes({ spec, facts }: PlanContext): readonly string[] {
+  return spec.machines.flatMap((machine) => {
+    const vm = getOwn(facts.machines, machine.name)?.vm
+    if (machine.kind !== 'vm' || vm?.resizedFrom === undefined) return []
+    return describeManualResize(spec.name, machine, vm, vm.resizedFrom) ?? []
+  })
 }
 
 /** Warns of each CNI or engine whose upstream publishes no pairing with this Kubernetes minor. */

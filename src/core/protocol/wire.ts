@@ -335,6 +335,7 @@ const CurrentFacts = z.strictObject({
           name: z.string().max(255),
           cores: z.int(),
           memoryMiB: z.int(),
+          resizedFrom: z.strictObject({ cores: z.int(), memoryMiB: z.int() }).optional(),
           disks: z.array(DiskFacts).max(50),
           passthrough: z.array(Mapping).max(16).optional(),
           pinnedCores: ShortText.optional(),

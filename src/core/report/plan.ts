@@ -266,6 +266,17 @@ function section(report: PlanReport, input: ClusterPlanReport, depth: Depth): st
     .join('\n\n')
 }
 
+/** The paragraphs with which a run that waits shows what an approval would start. */
+export function waitingPlan(plan: PlanView, isFull: boolean): readonly string[] {
+  if (plan.steps.length === 0) return []
+  return [
+    movesSection(plan.moves ?? []),
+    table(plan, 'summary'),
+    isFull ? steps(plan) : '',
+    ...warningLines(plan.notes ?? []),
+  ]
+}
+
 function warningLines(warnings: readonly string[]): readonly string[] {
   return warnings.map((warning) => `⚠ ${plainText(warning, MAX_WARNING_TEXT)}.`)
 }

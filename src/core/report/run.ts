@@ -15,6 +15,8 @@ import { destructionList, type ListedDestruction } from './destructions.ts'
 import { inlineCode, link, plainText } from './escape.ts'
 import { fit, folded } from './fit.ts'
 import { type KeyRow, keyTable } from './rotation/key-table.ts'
+import { waitingPlan } from './plan.ts'
+import type { PlanView } from './plan-summary.ts'
 import { problemLocation } from './problem.ts'
 import { type PullRequestPrefix, pullRequestNoun } from './pull-request-prefix.ts'
 import { isUnclaimed, offlineSince } from './offline-runner.ts'
@@ -42,6 +44,8 @@ export interface ClusterRunReport extends RunRecord {
   readonly result?: readonly string[] | undefined
   /** The plan's steps, if it is still stored. Used for the time remaining and the steps that a failure blocked. */
   readonly steps?: readonly Omit<PlannedStep, 'step'>[]
+  /** The plan that is still to be applied, without what it destroys. A run that waits shows it. */
+  readonly plan?: PlanView
   /** What the plan is still to destroy. */
   readonly destroys?: readonly ListedDestruction[]
   /** What the run has destroyed, once it has succeeded. */
@@ -202,6 +206,7 @@ function currentRun(run: ClusterRunReport, now: number, full: boolean, prefix: P
     case 'waiting':
       parts.push(
         `**Reason:** ${sentence(job.why)}`,
+        ...(run.plan === undefined ? [] : waitingPlan(run.plan, full)),
         next(job.why, 'Comment `/slipway apply` to apply the current spec.'),
       )
       break

@@ -108,7 +108,7 @@ function notices(view: ClusterView, now: number): readonly Content[] {
       html`<div class="notice warn">
         <p><strong>Drifted from its spec since ${formatMinute(drift.since)}.</strong> It needs these changes:</p>
         <ul>
-          ${drift.differences.map(({ machine, summary }) => html`<li>${machine !== undefined && html`<strong>${machine}</strong>: `}${summary}</li>`)}
+          ${drift.differences.map(({ machine, summary, keep }) => html`<li>${machine !== undefined && html`<strong>${machine}</strong>: `}${summary}${keep !== undefined && html`. ${inline(keep)}.`}</li>`)}
         </ul>
         <p>→ ${inline(drift.remedy)}</p>
       </div>`,

@@ -31,7 +31,9 @@ test('records what differs and since when, until the cluster matches its spec ag
   expect(await drift()).toBeUndefined()
   const first = await upload(withCores(facts, 'w-1', 2))
   expect(first).toMatchObject({
-    differences: [{ machine: 'w-1', summary: expect.stringContaining('cores') }],
+    differences: [
+      { machine: 'w-1', summary: expect.stringContaining('cores'), keep: expect.stringContaining('w-1.cores 2`') },
+    ],
     remedy: expect.stringContaining(`\`/slipway plan home\` on pull request #${number}`),
   })
   const second = await upload(withCores(withCores(facts, 'w-1', 2), 'cp-1', 2))
@@ -63,6 +65,18 @@ test('the commands in the remedy queue the correcting run', async () => {
     if (command.includes('plan')) await upload(drifted)
   }
   expect((await runner.take()).order).toMatchObject({ cluster: 'home', pull: number })
+})
+
+test('a run that waits shows its plan, and how to keep a size that was set in Proxmox', async () => {
+  const { h, number, facts, upload } = await built()
+  const seen = withCores(facts, 'w-1', 2)
+  const { vm } = facts.machines['w-1']!
+  const resized = { ...seen.machines['w-1']!.vm!, resizedFrom: { cores: vm!.cores, memoryMiB: vm!.memoryMiB } }
+  await h.hint({ kind: 'comment-added', number, commentId: h.forge.say(number, 'ada', '/slipway plan') })
+  await upload({ ...seen, machines: { ...seen.machines, 'w-1': { ...seen.machines['w-1']!, vm: resized } } })
+  expect(h.forge.comments.get(`${number}/run`)).toMatch(
+    /: waiting\n.*\| `w-1` \| 2 → \d cores.*`resize-vm`.*undoes that.*`slipway config set home machines.w-1.cores 2`.*Next:/s,
+  )
 })
 
 test('status prints the drift that the app recorded', async () => {
