@@ -20,7 +20,7 @@ import { previewer } from './previews/previewer.ts'
 import type { RolloutWatcher } from './rollouts/watcher.ts'
 import { optionalMachines } from './verification/optional-machines.ts'
 import { revalidatePlan } from './verification/revalidate-plan.ts'
-import { forgetAppliedSpec, recordAppliedSpec } from '../state/applied-spec.ts'
+import { ensureBaselineSpec, forgetAppliedSpec, recordAppliedSpec } from '../state/applied-spec.ts'
 import { acceptJob, verifyJobRequest, recordAppliedCommit, type AcceptedJob } from './verification/accept-job.ts'
 import type { AppClient } from './app-client.ts'
 import { appliedClusters } from './applied-clusters.ts'
@@ -204,6 +204,7 @@ async function uploadRequestedFacts<Lan>(agent: Agent<Lan>, clusters: readonly S
         registerDeployKey: noRegistration,
       })
       const facts = await gatherWithHealth(agent, spec, lan)
+      ensureBaselineSpec(agent.keys, requested.repository, spec, facts)
       // Machines that maintenance has stopped in the meantime would look like drift.
       if (!isInMaintenance(agent.keys, spec.name)) await uploadFacts(agent, requested.repository, facts)
     } catch (error) {

@@ -112,10 +112,12 @@ function preparationFacts(
   stdout: string,
   { recipeDigest }: Pick<HostFacts, 'recipeDigest'>,
   lan: Lan,
-): Pick<HostFacts, 'egressOutdated' | 'unmanagedFiles'> {
+): Pick<HostFacts, 'egressOutdated' | 'unmanagedFiles' | 'upgradedFrom'> {
   const files = [...stdout.matchAll(/^unmanaged=(\/[\w./:-]{1,299})$/gm)].map(([, path = '']) => path)
   const isOutdated = recipeDigest !== undefined && isEgressOutdated(outputField(stdout, 'egress'), lan)
+  const upgradedFrom = /^earlier-release=([a-z]{1,40})$/m.exec(stdout)?.[1]
   return {
+    ...(recipeDigest === undefined || upgradedFrom === undefined ? {} : { upgradedFrom }),
     ...(isOutdated ? { egressOutdated: true } : {}),
     ...(files.length === 0 ? {} : { unmanagedFiles: files.slice(0, MAX_UNMANAGED_FILES) }),
   }

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import * as z from 'zod'
+import { ACCESS_SETTINGS } from '../../src/core/model/facts/vm-access.ts'
 import { DEFAULT_KEY_TYPE, keyTypeOf, type KeyType } from '../../src/core/spec/key-type.ts'
 import { type AgeKeyPair, ageRecipient, newAgeKey } from '../../src/secrets/age.ts'
 import { sameSshKey, type SshKeyPair } from '../../src/secrets/ssh-key.ts'
@@ -19,6 +20,15 @@ const PreviousSize = z.object({
   memory: z.int(),
   vcpus: z.int().optional(),
 })
+
+const VmAccess = z.object({
+  keys: z.array(z.string()),
+  searchDomain: z.string().optional(),
+  unfinished: z.array(z.enum(ACCESS_SETTINGS)),
+})
+
+export const APPLIED_SPEC = 'applied-spec'
+export const BASELINE_SPEC = 'baseline-spec'
 
 /** An interrupted run reuses its token for up to a day. After that, a new token is generated. */
 const TOKEN_REUSE_MS = 24 * 3_600_000
@@ -174,6 +184,9 @@ export function fileLanKeys(
       if (size === undefined) keys.remove(sizeFile(machine))
       else keys.write(sizeFile(machine), `${JSON.stringify(size)}\n`)
     },
+    vmAccess: (machine) => readStateDocument(keys, `${directory}/vm-access/${machine}.json`, VmAccess),
+    recordVmAccess: (machine, record) => write(`vm-access/${machine}.json`, `${JSON.stringify(record)}\n`),
+    baselineSpec: () => /^[0-9a-f]{64}$/.exec(line(BASELINE_SPEC) ?? line(APPLIED_SPEC) ?? '')?.[0],
     kubeconfig: () => keys.read(`${directory}/kubeconfig`),
     recordKubeconfig: (text) => write('kubeconfig', text),
     forgetKubeconfig: () => keys.remove(`${directory}/kubeconfig`),

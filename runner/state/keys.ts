@@ -1,3 +1,4 @@
+import type { AccessSetting } from '../../src/core/model/facts/vm-access.ts'
 import type { AgeKeyPair } from '../../src/secrets/age.ts'
 import type { SshKeyPair } from '../../src/secrets/ssh-key.ts'
 import type { ImportRecord } from './import-record.ts'
@@ -9,6 +10,13 @@ export interface VmSize {
   readonly sockets: number
   readonly memory: number
   readonly vcpus?: number | undefined
+}
+
+/** What this runner wrote to a VM from the spec, and which of those settings the guest may not have yet. */
+interface VmAccessRecord {
+  readonly keys: readonly string[]
+  readonly searchDomain?: string | undefined
+  readonly unfinished: readonly AccessSetting[]
 }
 
 /** A cluster's key material. It is generated on the LAN and stored only by the runner. */
@@ -71,6 +79,10 @@ export interface LanKeys {
   /** The size that a machine's VM last ran with, from its shutdown for a resize until it runs again. */
   previousSize(machine: string): VmSize | undefined
   recordPreviousSize(machine: string, size: VmSize | undefined): void
+  vmAccess(machine: string): VmAccessRecord | undefined
+  recordVmAccess(machine: string, record: VmAccessRecord): void
+  /** The digest of the spec that was in force when this runner was set up, or upgraded from a release without it. */
+  baselineSpec(): string | undefined
   /** The admin kubeconfig, as the distribution wrote it. */
   kubeconfig(): string | undefined
   recordKubeconfig(text: string): void

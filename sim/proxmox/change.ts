@@ -10,7 +10,8 @@ import type { Vm } from './vm.ts'
 import type { World } from './world.ts'
 
 /** Keys that apply to a running VM immediately. Drives and NICs are hot-plugged; other keys wait for the next start. */
-const FAST_KEYS = /^(name|description|tags|onboot|protection|startup|shares|net\d+|(scsi|virtio|unused)\d+)$/
+const FAST_KEYS =
+  /^(name|description|tags|onboot|protection|startup|shares|sshkeys|nameserver|searchdomain|net\d+|(scsi|virtio|unused)\d+)$/
 const MAX_UNUSED = 256
 
 export interface ConfigChange {

@@ -13,7 +13,7 @@ import { rebootVm, resetVm, shutdownVm, startVm, stopVm, type PowerParameters } 
 import { PARAMETER } from './route.ts'
 import type { Call, Route } from './route.ts'
 import { assertTagPermissions } from './tags.ts'
-import { digestOf, isTemplate } from './vm.ts'
+import { assertUnlocked, digestOf, isTemplate } from './vm.ts'
 import type { Vm } from './vm.ts'
 
 const VM = '/nodes/{node}/qemu/{vmid}'
@@ -90,6 +90,16 @@ export const qemuRoutes: readonly Route[] = [
       const change = changeOf(call, vm)
       checkChange(call.world, vm, change)
       await applyChange(call.world, vm, change, () => undefined)
+      return null
+    },
+  },
+  {
+    method: 'PUT',
+    path: `${VM}/cloudinit`,
+    needs: [ON_VM, 'VM.Config.Cloudinit'],
+    // Regenerates the drive (`cloudinit_update` in PVE/API2/Qemu.pm). A simulated guest reads it only at a start.
+    run: (call) => {
+      assertUnlocked(vmOf(call))
       return null
     },
   },

@@ -189,6 +189,8 @@ export function writeBootFiles(host: SimHost): void {
     return `cpuset cpu io ${disabled ? '' : 'memory '}hugetlb pids rdma misc\n`
   })
   disk.put('/run/systemd/resolve/resolv.conf', spec.nameservers.map((address) => `nameserver ${address}\n`).join(''))
+  // netplan generates this from cloud-init's settings.
+  if (spec.cloudInit !== undefined) disk.put('/run/systemd/network/10-netplan-eth0.network', '[Match]\nName=eth0\n')
   host.kernel.mount(disk)
 }
 

@@ -12,6 +12,7 @@ export const TEST_OF_STEP: { readonly [K in StepKind]: string } = {
   'prepare-host': 'test/e2e/first-cluster.test.ts',
   'attach-disks': 'test/integration/e2e/machines.test.ts',
   'tag-vm': 'test/unit/runner/providers/proxmox/network-and-tags.test.ts',
+  'set-vm-access': 'test/unit/runner/providers/proxmox/access.test.ts',
   'mount-disks': 'test/integration/e2e/machines.test.ts',
   'update-packages': 'test/integration/runner/host/update-packages.test.ts',
   'reboot-host': 'test/integration/cli/node.test.ts',

@@ -11,6 +11,8 @@ read_state() { state_value=; if [ -r "/var/lib/slipway/$1" ]; then read -r state
 if [ -e /var/lib/slipway/format ]; then read_state format; echo "format=$state_value"; fi
 read_state prepared
 echo "prepared=$state_value"
+source ../../host/scripts/release/earlier.sh
+echo "earlier-release=$earlier_release"
 # Secret: the runner only compares it.
 read_state egress
 echo "egress=$state_value"

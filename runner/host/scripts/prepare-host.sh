@@ -35,6 +35,16 @@ fi
 source ./helpers.sh
 source ./containerd/guard-directories.sh
 
+# shellcheck source=/dev/null
+. /etc/os-release
+source ./release/earlier.sh
+# The record is replaced last, so that the plan still finds an upgrade whose preparation was interrupted.
+if [ -n "$earlier_release" ]; then
+  report_change "release, from $earlier_release"
+  text=$earlier_release$nl
+  write_file 0644 /var/lib/slipway/release || true
+fi
+
 # The marker tells restore-system.sh that the masked units of a workstation are its user's choice.
 if [ -n "$WORKSTATION" ] && [ ! -e /var/lib/slipway/workstation ]; then
   report_change "workstation"
@@ -133,7 +143,7 @@ LIST
 cache_modes $paths
 
 text=$MODULES$nl
-if write_file 0644 /etc/modules-load.d/slipway.conf; then
+if write_file 0644 /etc/modules-load.d/slipway.conf || [ -n "$earlier_release" ]; then
   for module in $MODULES; do [ -d "/sys/module/$module" ] || modprobe "$module" || fail "the kernel has no module $module; install linux-modules-extra or another kernel"; done
 fi
 text=
@@ -268,6 +278,10 @@ LIST
 if [ -n "$EGRESS_RECORD" ]; then
   text=$EGRESS_RECORD$nl
   write_file 0600 /var/lib/slipway/egress || true
+fi
+if [ "$MODE" = apply ]; then
+  text=${VERSION_CODENAME:-}$nl
+  write_file 0644 /var/lib/slipway/release || true
 fi
 first /var/lib/slipway/prepared
 if [ "$first" != "$DIGEST" ]; then

@@ -73,6 +73,11 @@ while read -r name key line; do
   esac
   if [ -s "$ring.gpg" ]; then ring=$ring.gpg; else ring=$ring.asc; fi
   list=/etc/apt/sources.list.d/slipway-$name.list
+  # `apt modernize-sources` converts the list, and the result would keep the codename of an earlier release.
+  if [ -e "${list%.list}.sources" ]; then
+    report_change "no ${list%.list}.sources"
+    rm -f "${list%.list}.sources"
+  fi
   first "$list"
   theirs=${first#"deb [arch=$arch signed-by="} theirs=${theirs%"] $line"}
   # Keep the key that share_keys chose while one of the user's sources still uses it.

@@ -1,4 +1,5 @@
 import type { Step } from '../../../src/core/model/step.ts'
+import { bareKey } from '../../../src/core/providers/proxmox/access.ts'
 import type { ProxmoxVm } from './api.ts'
 
 /**
@@ -7,8 +8,10 @@ import type { ProxmoxVm } from './api.ts'
  * @see cloudinit_userdata in PVE/QemuServer/Cloudinit.pm
  */
 export function sshKeysValue({ authorizedKeys }: Step<'create-vm'>, runnerKey: string): string {
-  const keys = [...authorizedKeys, runnerKey].map((line) => line.trim().split(/\s+/, 2).join(' '))
-  return encodeURIComponent([...new Set(keys)].join('\n'))
+  const keys = new Set(authorizedKeys.map(bareKey))
+  // Another runner recognizes this one's key by its place at the end.
+  keys.delete(bareKey(runnerKey))
+  return encodeURIComponent([...keys, bareKey(runnerKey)].join('\n'))
 }
 
 /**

@@ -1,9 +1,11 @@
 import { Problem } from '../../../src/core/base/problem.ts'
+import { accessChanges } from '../../../src/core/providers/proxmox/access.ts'
 import { leftoverRemoval } from '../../../src/core/providers/proxmox/leftover.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import type { Action, ActionContext } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
+import { accessFacts, recordAccess } from './access.ts'
 import type { ProxmoxApi, ProxmoxVm } from './api.ts'
 import { ProxmoxApiError } from './client.ts'
 import { snippetRemoval } from './cloud-init.ts'
@@ -34,6 +36,7 @@ export const createVm: Action<'create-vm', Lan> = {
       // A new VM gets a new host key.
       lan.keys.forgetHostKey(step.machine)
       lan.keys.recordPreviousSize(step.machine, undefined)
+      recordAccess(step, lan)
       context.progress(`creating VM ${step.vmid} on ${step.node}`)
       await create(api, step, lan, context).catch(async (error: unknown) => {
         // A task that fails cleans up after itself. One that is killed does not.
@@ -55,6 +58,10 @@ export const createVm: Action<'create-vm', Lan> = {
     await setTags(api, vm, lan, context)
     const change = await firstBootChange(api, vm, step, lan)
     if (change !== undefined) {
+      // The VM may have booted with its earlier keys, and cloud-init only adds keys.
+      const access = await accessFacts(step.machine, vm, lan)
+      const removed = access === undefined ? [] : accessChanges(step, access).removed
+      recordAccess(step, lan, removed.length === 0 ? [] : ['authorizedKeys'], removed)
       if (snippetRemoval(vm) !== undefined)
         context.progress(`removing cicustom snippets from VM ${step.vmid}: they replace the generated cloud-init data`)
       await api.change('POST', `${vmPath(vm)}/config`, change, taskOptions(lan, context))

@@ -1,4 +1,5 @@
 import type { Provider } from '../../lan/provider.ts'
+import { setVmAccess } from './access.ts'
 import { attachDisks } from './attach-disks.ts'
 import { createVm } from './create-vm.ts'
 import { destroyVm } from './destroy-vm.ts'
@@ -23,6 +24,7 @@ export const proxmox = {
     'attach-disks': attachDisks,
     'tag-vm': tagVm,
     'start-vm': startVm,
+    'set-vm-access': setVmAccess,
     'destroy-vm': destroyVm,
   },
   inventory: proxmoxInventory,

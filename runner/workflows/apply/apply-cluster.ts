@@ -12,7 +12,7 @@ import { systemClock } from '../../clients/system-clock.ts'
 import type { RunnerConfig } from '../../config.ts'
 import type { RunOutcome } from '../../executor/run-plan.ts'
 import { recordAppliedFile } from '../../state/applied-file.ts'
-import { forgetAppliedSpec, recordAppliedSpec } from '../../state/applied-spec.ts'
+import { ensureBaselineSpec, forgetAppliedSpec, recordAppliedSpec } from '../../state/applied-spec.ts'
 import { fileKeystore } from '../../state/keystore.ts'
 import { repositoryOfCluster } from '../../state/stored-clusters.ts'
 import { lockWriter } from '../../state/writer-lock.ts'
@@ -140,6 +140,7 @@ export async function applyCluster(request: ApplyRequest, ui: ApplyUi): Promise<
           )
         : undefined
     if (plan.steps.length === 0) {
+      if (!request.dryRun) ensureBaselineSpec(keys, repository, spec, observed)
       await purgeExpired?.()
       const coversVms = request.parts?.includes('vms') ?? true
       const unknown =

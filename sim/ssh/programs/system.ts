@@ -526,6 +526,17 @@ const poweroff: Program = ({ host, login }) => {
   return out()
 }
 
+/** `dns` and `domain` replace the link's list until the next boot, and an empty string clears it. See resolvectl(1). */
+const resolvectl: Program = ({ host, argv: [verb, link, ...values] }) => {
+  if (verb !== 'dns' && verb !== 'domain') return out(`Global\n  DNS Servers: ${host.spec.nameservers.join(' ')}\n`)
+  if (link !== 'eth0') return err(`Failed to resolve interface "${link}": No such device\n`)
+  const path = '/run/systemd/resolve/resolv.conf'
+  const keyword = verb === 'dns' ? 'nameserver' : 'search'
+  const kept = (host.disk.text(path) ?? '').split('\n').filter((line) => line !== '' && !line.startsWith(keyword))
+  host.disk.put(path, [...kept, ...values.map((value) => `${keyword} ${value || '.'}`), ''].join('\n'))
+  return out()
+}
+
 export const systemPrograms: Readonly<Record<string, Program>> = {
   systemctl,
   journalctl,
@@ -561,7 +572,7 @@ export const systemPrograms: Readonly<Record<string, Program>> = {
     host.mutated('systemd-machine-id-setup')
     return err('Initializing machine ID from random generator.\n', 0)
   },
-  resolvectl: ({ host }) => out(`Global\n  DNS Servers: ${host.spec.nameservers.join(' ')}\n`),
+  resolvectl,
   loginctl: () => out(),
   'systemd-cat': (call) => (call.argv.length === 0 ? out() : call.run({ script: call.argv.join(' ') })),
 }

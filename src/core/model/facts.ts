@@ -5,6 +5,7 @@ import type { ClusterHealth } from './health.ts'
 import type { RequirementFacts } from './facts/host-requirements.ts'
 import type { LocalPathFacts, VolumeUsage } from './facts/local-path.ts'
 import type { ProxmoxOffer } from './facts/proxmox-offer.ts'
+import type { VmAccessFacts } from './facts/vm-access.ts'
 import { type Membership, isInThisCluster } from './membership.ts'
 import type { Retention } from './retention.ts'
 
@@ -230,6 +231,10 @@ export interface VmFacts extends VmRemovalFacts {
   readonly hugePages?: true
   /** The first network device. `vlan` is absent if it is untagged. */
   readonly network?: { readonly mac: string; readonly vlan?: number; readonly mtu?: number; readonly firewall?: true }
+  /** Other settings that apply only to a new VM. */
+  readonly created?: { readonly [Name in 'bridge' | 'gateway' | 'prefixLength' | 'cpuType']?: string }
+  /** Only for a VM of this cluster. */
+  readonly access?: VmAccessFacts
   /** Its tags in lowercase, and those that Slipway added from the spec. Absent unless the spec has or had tags. */
   readonly tags?: { readonly present: readonly string[]; readonly managed: readonly string[] }
   readonly running: boolean
@@ -252,6 +257,8 @@ export interface HostFacts {
   readonly requirements?: RequirementFacts
   /** The digest of the recipe that the host was prepared with. Absent if it was never prepared. */
   readonly recipeDigest?: string
+  /** The codename of the OS release that the host was prepared on, if it runs another one now. */
+  readonly upgradedFrom?: string
   /** The runner's registry logins, CAs or proxy differ from those that the host was prepared with, or are unreadable. */
   readonly egressOutdated?: true
   /** The paths of files that Slipway did not write and that a recipe may replace. Absent if there are none. */

@@ -10,8 +10,11 @@ import { ifPresent } from '../base/observed.ts'
 
 /** The recipe that a machine should have after this plan, and how it differs from the one that its host reports. */
 export interface RecipeChoice extends EarlierRecipe {
-  /** `additive`: the host lacks only a kernel module or files that restart nothing. */
-  readonly change: 'none' | 'additive' | 'full'
+  /**
+   * `additive`: the host lacks only a kernel module or files that restart nothing. `release`: it has the recipe, or all but
+   * such an addition, but its operating system was upgraded since.
+   */
+  readonly change: 'none' | 'additive' | 'release' | 'full'
 }
 
 /** Recipes are long, and a plan needs each digest several times. */
@@ -28,6 +31,12 @@ export function recipeDigest(recipe: HostRecipe): string {
  * Such a node stays on the recipe of the release that prepared it.
  */
 export function chooseRecipe(context: PlanContext, view: MachineView): RecipeChoice | undefined {
+  const choice = compareRecipes(context, view)
+  const isUpgraded = ifPresent(view.host)?.upgradedFrom !== undefined
+  return choice !== undefined && choice.change !== 'full' && isUpgraded ? { ...choice, change: 'release' } : choice
+}
+
+function compareRecipes(context: PlanContext, view: MachineView): RecipeChoice | undefined {
   const recipe = getOwn(context.blueprint.recipes, view.machine.name)
   if (recipe === undefined) return undefined
   const current: EarlierRecipe = { recipe, pendingFixes: [] }

@@ -83,6 +83,8 @@ export function planHostPreparation(
 
 function describePreparation(context: PlanContext, view: MachineView, { recipe, change }: RecipeChoice): string {
   if (isMember(view) && change === 'additive') return 'host setting added: nothing restarts'
+  if (change === 'release')
+    return `upgraded in place from ${ifPresent(view.host)?.upgradedFrom}, so prepared again: a service restarts only if the upgrade changed its files`
   const isOnlyEgress =
     hasOutdatedEgress(recipe, view) &&
     ifPresent(view.host)?.recipeDigest === recipeDigest(recipe) &&

@@ -95,7 +95,7 @@ const NOTE_SUBJECTS = {
 
 /**
  * Plan notes that name the mirrors, keys and packages in effect, and the mirrors without TLS.
- * @param createsMachines - Keys are installed only when a machine is created.
+ * @param createsMachines - For existing machines, the steps name the keys that change.
  */
 export function rootAccessNotes(spec: ClusterSpec, createsMachines: boolean): readonly string[] {
   const settings = rootSettings(spec).filter(({ type }) => createsMachines || type !== 'key')

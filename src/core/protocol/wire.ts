@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { ACCESS_SETTINGS } from '../model/facts/vm-access.ts'
 import { CREDENTIAL_ACTIONS } from '../rotation/credential.ts'
 import { IDENTITY_ACTIONS } from '../rotation/age-key.ts'
 import { RUNNER_ACTIONS } from '../rotation/deploy-key.ts'
@@ -307,6 +308,18 @@ const VolumeFacts = z.strictObject({
   retainedByNode: z.record(z.string().max(253), z.array(LocalVolume).max(100)),
 })
 
+const PublicKey = z.string().max(2100)
+
+const VmAccessFacts = z.strictObject({
+  keys: z.array(PublicKey).max(100),
+  runnerKey: PublicKey,
+  otherKey: PublicKey.optional(),
+  nameservers: z.array(z.string().max(45)).max(100),
+  searchDomain: z.string().max(253).optional(),
+  unfinished: z.array(z.enum(ACCESS_SETTINGS)).max(3).optional(),
+  earlier: z.strictObject({ spec: Hex64.optional() }).optional(),
+})
+
 const CurrentFacts = z.strictObject({
   cluster: ClusterName,
   takenAt: InstantText,
@@ -348,6 +361,8 @@ const CurrentFacts = z.strictObject({
               firewall: z.literal(true).optional(),
             })
             .optional(),
+          created: z.partialRecord(z.enum(['bridge', 'gateway', 'prefixLength', 'cpuType']), ShortText).optional(),
+          access: VmAccessFacts.optional(),
           tags: z
             .strictObject({ present: z.array(ShortText).max(500), managed: z.array(ShortText).max(500) })
             .optional(),
@@ -370,6 +385,7 @@ const CurrentFacts = z.strictObject({
             .strictObject({ id: z.string().max(40), version: z.string().max(40), arch: z.string().max(20) })
             .optional(),
           recipeDigest: Hex64.optional(),
+          upgradedFrom: z.string().max(40).optional(),
           egressOutdated: z.literal(true).optional(),
           unmanagedFiles: z
             .array(z.string().regex(/^\/[\w./:-]{1,299}$/))

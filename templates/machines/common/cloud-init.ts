@@ -10,16 +10,15 @@ import type { HostFixes } from '../host-fixes.ts'
  * keys then.
  * @see https://cloudinit.readthedocs.io/en/latest/explanation/first_boot.html
  */
+export const CLOUD_INIT_SETTINGS: HostFile = {
+  path: '/etc/cloud/cloud.cfg.d/99-slipway.cfg',
+  mode: '0644',
+  content: 'manual_cache_clean: true\nssh_deletekeys: false\n',
+  restarts: [],
+}
+
 export function cloudInitFiles(machine: Machine): readonly HostFile[] {
-  if (!providerOf(machine).guest.cloudInit) return []
-  return [
-    {
-      path: '/etc/cloud/cloud.cfg.d/99-slipway.cfg',
-      mode: '0644',
-      content: 'manual_cache_clean: true\nssh_deletekeys: false\n',
-      restarts: [],
-    },
-  ]
+  return providerOf(machine).guest.cloudInit ? [CLOUD_INIT_SETTINGS] : []
 }
 
 /**

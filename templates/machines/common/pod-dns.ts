@@ -2,7 +2,7 @@ import type { HostFile } from '../../../src/core/model/steps/host.ts'
 import type { BuiltSpec, Machine } from '../../../src/core/spec/cluster-spec.ts'
 import type { HostFixes } from '../host-fixes.ts'
 
-const RESOLV_CONF = '/run/slipway-resolv.conf'
+export const POD_RESOLV_CONF = '/run/slipway-resolv.conf'
 const SCRIPT = '/etc/slipway/write-pod-resolv-conf.sh'
 
 /**
@@ -13,12 +13,12 @@ const SCRIPT = '/etc/slipway/write-pod-resolv-conf.sh'
  */
 export function podResolvConf({ providers }: BuiltSpec, machine: Machine, fixes: HostFixes): string | undefined {
   const inherits = machine.kind === 'vm' && providers[machine.provider]?.searchDomain === undefined
-  return inherits && fixes.has('pod-search-domain') ? RESOLV_CONF : undefined
+  return inherits && fixes.has('pod-search-domain') ? POD_RESOLV_CONF : undefined
 }
 
 /**
- * Writes {@link podResolvConf} whenever `unit` starts. The DNS servers come from the host and not from the spec, whose
- * `nameservers` apply only when a VM is created and may be out of date.
+ * Writes {@link podResolvConf} whenever `unit` starts. The DNS servers come from the host and not from the spec, so
+ * that a change of `nameservers` restarts nothing.
  */
 export function podDnsFiles(resolvConf: string | undefined, unit: string): readonly HostFile[] {
   if (resolvConf === undefined) return []

@@ -8,6 +8,7 @@ import type {
   NodeFacts,
   VmFacts,
 } from '../../../src/core/model/facts.ts'
+import { bareKey } from '../../../src/core/providers/proxmox/access.ts'
 import { imageKey } from '../../../src/core/providers/proxmox/plan.ts'
 import { kubeVipDigest } from '../../../src/core/distributions/kubeadm/kube-vip.ts'
 import type { Step } from '../../../src/core/model/step.ts'
@@ -58,6 +59,14 @@ export function factsAfter(step: Step, facts: Facts): Facts {
       return withVm(facts, step.machine, (vm) => ({ ...vm, disks: withExtraDisks(vm, step) }))
     case 'tag-vm':
       return withVm(facts, step.machine, (vm) => ({ ...vm, tags: { present: step.tags, managed: step.tags } }))
+    case 'set-vm-access': {
+      const { authorizedKeys, nameservers, searchDomain } = step
+      const access = { keys: authorizedKeys.map(bareKey), nameservers, ...(searchDomain && { searchDomain }) }
+      return withVm(facts, step.machine, (vm) => ({
+        ...vm,
+        access: { ...access, runnerKey: vm.access?.runnerKey ?? '' },
+      }))
+    }
     case 'start-vm':
       return withVm(facts, step.machine, (vm) => ({ ...vm, running: true }))
     case 'destroy-vm':
@@ -91,7 +100,7 @@ export function factsAfter(step: Step, facts: Facts): Facts {
     case 'prepare-host':
       return withHost(withKubelet(facts, step), step.target.machine, (host) => ({
         kubeadm: 'none',
-        ...(step.recipe.runtime.kind === 'k3s' ? withCertificates(host, facts) : host),
+        ...without((step.recipe.runtime.kind === 'k3s' ? withCertificates(host, facts) : host) ?? {}, 'upgradedFrom'),
         reachable: true,
         recipeDigest: step.recipeDigest,
       }))

@@ -12,6 +12,7 @@ import { deviceKey } from '../../../../src/core/providers/proxmox/devices.ts'
 import { imageKey } from '../../../../src/core/providers/proxmox/plan.ts'
 import { Problem } from '../../../../src/core/base/problem.ts'
 import type { ClusterSpec, VirtualMachine } from '../../../../src/core/spec/cluster-spec.ts'
+import { accessFacts } from '../access.ts'
 import { bootDisk, coresOf, memoryMiB, ownedDisks } from '../disk.ts'
 import { isCreatingVm } from '../running-tasks.ts'
 import { isBeingCreated } from '../owned-vm.ts'
@@ -77,8 +78,10 @@ export async function proxmoxInventory(
       for (const machine of here) {
         const vm = present.find(({ vmid }) => vmid === machine.vmid)
         // Its owner is unknown until it has been created.
-        if (vm !== undefined && !isBeingCreated(vm))
-          vms.set(machine.name, { ...vmFacts(spec, connection, machine, vm), ...removal(vm) })
+        if (vm === undefined || isBeingCreated(vm)) continue
+        const facts = vmFacts(spec, connection, machine, vm)
+        const access = facts.owner === 'this-cluster' ? await accessFacts(machine.name, vm, lan) : undefined
+        vms.set(machine.name, { ...facts, ...removal(vm), ...(access && { access }) })
       }
       const offer = await readOffer(api, present, nodes, unread)
       offers[connection] = offer
@@ -173,6 +176,7 @@ function vmFacts(spec: ClusterSpec, connection: string, machine: VirtualMachine,
     ...passthroughOf(vm),
     ...performanceOf(vm),
     ...networkOf(vm),
+    created: createdWith(vm),
     ...(machine.tags === undefined && tags.managed.length === 0 ? {} : { tags }),
     running: vm.running,
   }
@@ -294,6 +298,18 @@ function networkOf({ config }: ProxmoxVm): Pick<VmFacts, 'network'> {
     ...(device.split(',').includes('firewall=1') && { firewall: true as const }),
   }
   return mac === undefined ? {} : { network: { mac, ...options } }
+}
+
+function createdWith({ config }: ProxmoxVm): NonNullable<VmFacts['created']> {
+  const find = (key: string, pattern: RegExp): string | undefined =>
+    typeof config[key] === 'string' ? pattern.exec(config[key])?.[1] : undefined
+  const settings = {
+    bridge: find('net0', /(?:^|,)bridge=([\w.-]{1,64})/),
+    gateway: find('ipconfig0', /(?:^|,)gw=([\d.]{7,15})/),
+    prefixLength: find('ipconfig0', /(?:^|,)ip=[\d.]+\/(\d{1,2})/),
+    cpuType: find('cpu', /(?:^|,)(?:cputype=)?([\w.-]{1,64})(?:,|$)/),
+  }
+  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined))
 }
 
 function performanceOf({ config: { affinity, hugepages } }: ProxmoxVm): Pick<VmFacts, 'pinnedCores' | 'hugePages'> {

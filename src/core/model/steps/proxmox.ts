@@ -1,5 +1,6 @@
 import type { ExtraDisk } from '../../spec/cluster-spec.ts'
 import { defineStep } from './definition.ts'
+import type { SshTarget } from './host.ts'
 
 /** Steps that use the Proxmox VE API. `connection` names an entry in `runner.yaml`. */
 export const proxmoxSteps = {
@@ -112,6 +113,24 @@ export const proxmoxSteps = {
     label: ['starting', 'started'],
     seconds: 5,
     role: 'boot',
+  }),
+  /**
+   * Changes the SSH keys and DNS settings of a running VM over SSH, and then its cloud-init settings. Removes only keys that
+   * Slipway wrote, and never the runner's.
+   */
+  'set-vm-access': defineStep<{
+    readonly connection: string
+    readonly machine: string
+    readonly vmid: number
+    readonly mark: string
+    readonly target: SshTarget
+    readonly authorizedKeys: readonly string[]
+    readonly nameservers: readonly string[]
+    readonly searchDomain?: string
+  }>({
+    label: ['setting SSH keys and DNS', 'SSH keys and DNS set'],
+    seconds: 3,
+    role: 'configure',
   }),
   /**
    * Stops a VM and deletes it with its disks. The VM must have this cluster's owner marker and must no longer be an

@@ -6,6 +6,7 @@ import { planAwaitHost } from '../../planning/await-host.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
 import type { VirtualMachine } from '../../spec/cluster-spec.ts'
+import { planAccess } from './access.ts'
 import { planAttachDisks } from './disks.ts'
 import { isPartiallyCreated, vmViews, type VmView } from './vm-view.ts'
 import { planTags } from './tags.ts'
@@ -21,6 +22,7 @@ export function planProxmox(context: PlanContext, draft: PlanDraft): void {
   for (const view of vms) planAttachDisks(draft, view, isNew(view))
   for (const view of vms) planTags(draft, view, isNew(view))
   for (const view of vms) planStart(context, draft, view)
+  for (const view of vms) planAccess(context, draft, view)
 }
 
 /** While the API is unreachable, any running VM may be a node. */

@@ -97,7 +97,7 @@ export const proxmoxSchema = z.strictObject({
   searchDomain: hostName
     .optional()
     .describe(
-      "The DNS search domain of new VMs and their pods. Without it, a VM inherits the Proxmox node's and pods get none.",
+      "The DNS search domain of the VMs and their pods. Without it, a new VM inherits the Proxmox node's and pods get none.",
     ),
   pool: z
     .string()
@@ -127,7 +127,9 @@ export const proxmoxSchema = z.strictObject({
     )
     .max(20)
     .default([])
-    .describe("Additional SSH public keys that can log in. The runner's key is always included."),
+    .describe(
+      "Additional SSH public keys that can log in. The runner's key is always included. Changes reach existing VMs.",
+    ),
 })
 
 export const vmSchema = z.strictObject({
