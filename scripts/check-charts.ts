@@ -3,12 +3,14 @@ import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { parseAllDocuments } from 'yaml'
+import { type Document, parseAllDocuments } from 'yaml'
 import { blueprint } from '../src/blueprint/blueprint.ts'
 import { parseClusterSpec } from '../src/blueprint/spec.ts'
+import { textAt } from '../src/core/base/records.ts'
 import type { ChartSource, Component } from '../src/core/model/component.ts'
 import type { ClusterSpec } from '../src/core/spec/cluster-spec.ts'
 import { builtSpec } from '../src/core/spec/built-spec.ts'
+import { UNINSTALL_EFFECTS } from '../templates/components/framework/uninstall.ts'
 import { findCharts, type LocalChart } from './local-charts.ts'
 
 // Renders real Helm charts with Slipway's values. CONTRIBUTING.md describes it.
@@ -27,6 +29,25 @@ function fleetBundleBytes({ path }: LocalChart): number {
     .reduce((sum, bytes) => sum + bytes, 0)
 }
 
+/** The delete hooks, claims and CRDs that an uninstall would run or delete, and that `UNINSTALL_EFFECTS` lacks. */
+function unsaidOnRemoval({ name, owner, stateful }: Component, documents: readonly Document[]): readonly string[] {
+  if (stateful || owner !== 'engine') return []
+  const { kinds, hooks } = UNINSTALL_EFFECTS[name] ?? {}
+  return documents.flatMap((document) => {
+    const object: unknown = document.toJS()
+    const annotation = (key: string): string => textAt(object, 'metadata', 'annotations', key)
+    const kind = textAt(object, 'kind')
+    // Helm never deletes what a chart has in `crds/`.
+    const isTemplate = /^# Source: .*\/templates\//m.test(document.toString())
+    const isDeleted = isTemplate && annotation('helm.sh/resource-policy') !== 'keep'
+    const isUnsaid =
+      (hooks === undefined && /-delete\b/.test(annotation('helm.sh/hook'))) ||
+      (isDeleted && kind === 'PersistentVolumeClaim') ||
+      (isDeleted && kinds === undefined && kind === 'CustomResourceDefinition')
+    return isUnsaid ? `${kind} ${textAt(object, 'metadata', 'name')}` : []
+  })
+}
+
 function check(spec: ClusterSpec, component: Component, source: ChartSource, chart: LocalChart) {
   const cluster = [
     '--namespace',
@@ -42,7 +63,10 @@ function check(spec: ClusterSpec, component: Component, source: ChartSource, cha
   )
   if (error !== undefined) throw new Error(`cannot run helm: ${error.message}`)
   if (status !== 0) return { ok: false, detail: stderr.trim() }
-  const objects = `${parseAllDocuments(stdout).filter((document) => document.has('kind')).length} objects`
+  const documents = parseAllDocuments(stdout).filter((document) => document.has('kind'))
+  const unsaid = unsaidOnRemoval(component, documents)
+  if (unsaid.length > 0) return { ok: false, detail: `the plan of its removal does not mention ${unsaid.join(', ')}` }
+  const objects = `${documents.length} objects`
   if (spec.gitops.engine !== 'fleet' || component.owner !== 'engine') return { ok: true, detail: objects }
   const share = fleetBundleBytes(chart) / MAX_OBJECT_BYTES
   return { ok: share < 1, detail: `${objects}, Fleet bundle at ${Math.round(share * 100)}% of etcd's limit` }

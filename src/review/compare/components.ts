@@ -1,3 +1,4 @@
+import { describeUninstall } from '../../../templates/components/framework/uninstall.ts'
 import { componentCharts, componentsOf } from '../../../templates/components/index.ts'
 import { unprotectedRemovals } from '../../blueprint/removals.ts'
 import { canonical } from '../../core/base/canonical.ts'
@@ -36,7 +37,7 @@ export function compareComponents(
         return `The component \`${name}\` cannot be removed yet: its committed bundle does not stop the engine from uninstalling it. Merge the output of \`slipway render\` first`
       return stateful
         ? `The component \`${name}\` is removed from the bundle, but keeps running with its data`
-        : `The component \`${name}\` is uninstalled on merge`
+        : describeUninstall(name, before.gitops.engine)
     })
   if (canonical(before.mirrors.charts) !== canonical(after.mirrors.charts))
     notes.push('`mirrors.charts` changes: the engine switches to the new chart source on merge, without approval')
@@ -51,11 +52,18 @@ function chartLoss(
   isUsers: boolean,
 ): readonly DataLoss[] {
   const release = { kind: 'Helm release', name: `${before.namespace}/${before.name}`, file }
+  const old = chartUse(before, isUsers)
   if (after === undefined) {
+    if (before.stateful) return []
     const detail = "with the release's objects, including volume claims"
-    return before.stateful || !isUsers ? [] : [{ ...possibleLoss({ ...release, detail }, 'removed'), certain: true }]
+    if (isUsers) return [{ ...possibleLoss({ ...release, detail }, 'removed'), certain: true }]
+    // Slipway's own values give such a chart no claim, but the user's can.
+    if (old === undefined || chartRisk(old, { ...old, values: [] }) === undefined) return []
+    return [
+      possibleLoss({ ...release, detail: 'its `values` add a volume claim, which goes with the release' }, 'removed'),
+    ]
   }
-  const [old, now] = [chartUse(before, isUsers), chartUse(after, isUsers)]
+  const now = chartUse(after, isUsers)
   const detail = old && now && chartRisk(old, now)
   return detail === undefined ? [] : [possibleLoss({ ...release, detail }, [detail, now?.chart, now?.namespace])]
 }

@@ -4,6 +4,7 @@ import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { engineOf } from '../../../src/blueprint/engines.ts'
 import { removedUnitFiles, unprotectedRemovals } from '../../../src/blueprint/removals.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
+import { compareComponents } from '../../../src/review/compare/components.ts'
 import { componentSettings } from '../../../templates/components/index.ts'
 import type { Data } from './readers/read.ts'
 import { ciliumWithEverything, everyComponent, sampleSpec } from './sample.ts'
@@ -38,6 +39,22 @@ describe.each(['flux', 'argocd', 'fleet'] as const)('%s', (engine) => {
     const unit = parse(bundle.get(fileOf(name)) ?? '') as Data
     expect(KEEPS[engine](unit)).toBe(stateful)
     expect(engineOf(engine).removalEffect(unit)).toBe(stateful ? 'keeps' : 'uninstalls')
+  })
+
+  test('the review says so for each component, and asks for no approval', () => {
+    const { losses, notes } = compareComponents(spec, bare, 'cluster.yaml', bundle)
+    expect(losses).toEqual([])
+    const noteOn = (name: string) => notes.find((note) => note.startsWith(`The component \`${name}\``))
+    for (const { name, stateful } of removed)
+      expect(noteOn(name)).toContain(stateful ? 'keeps running' : 'is uninstalled')
+    expect(noteOn('tailscale-operator')?.includes('deletes its CRDs')).toBe(engine !== 'argocd')
+  })
+
+  test('a claim that the values have added to a component without data needs approval', () => {
+    const own = componentSettings.parse({ monitoring: { values: { grafana: { persistence: { enabled: true } } } } })
+    const before = { ...bare, components: own }
+    const { losses } = compareComponents(before, bare, 'cluster.yaml', blueprint(before).bundle)
+    expect(losses).toMatchObject([{ name: 'monitoring/monitoring' }])
   })
 
   test("Slipway's own manifests have no hooks", () => {
