@@ -12,6 +12,14 @@ import { knownCluster } from './shared/known-cluster.ts'
 
 const CHART: Chart = { name: 'ceph-csi-cephfs', repository: 'https://ceph.github.io/csi-charts', version: '3.17.1' }
 
+// It has no default, because the parameters of an existing class are immutable.
+const mounter = z
+  .enum(['kernel', 'fuse'])
+  .optional()
+  .describe(
+    'The CephFS client. Without it, the kernel mounts the volumes, which needs Linux 7.0 for a key of type `aes256k`. `fuse` takes any key, but its mounts break when the driver restarts.',
+  )
+
 const schema = componentSchema(
   'CephFS volumes from an existing Ceph cluster, through ceph-csi. Machines load the `ceph` kernel module and need no extra package.',
   {
@@ -29,7 +37,7 @@ const schema = componentSchema(
         'Secret with the `userID` (without `client.`) and `userKey` of a Ceph user. Charts before 3.14 read `adminID` and `adminKey`.',
       ),
     classes: z
-      .array(z.strictObject({ name: storageClassName, default: isDefaultClass, reclaim: reclaimPolicy }))
+      .array(z.strictObject({ name: storageClassName, default: isDefaultClass, reclaim: reclaimPolicy, mounter }))
       .min(1)
       .max(20)
       .default([
@@ -114,7 +122,11 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
       namespace: NAMESPACE,
       version: '1',
       objects: classes.map((entry) => ({
-        ...storageClass({ ...entry, provisioner: 'cephfs.csi.ceph.com', parameters }),
+        ...storageClass({
+          ...entry,
+          provisioner: 'cephfs.csi.ceph.com',
+          parameters: { ...parameters, ...(entry.mounter && { mounter: entry.mounter }) },
+        }),
         allowVolumeExpansion: true,
       })),
       waitsFor: [driver.name],
@@ -131,6 +143,10 @@ function credentialKeys({ version }: Settings): readonly CredentialKey[] {
   const prefix = Number(minor) < 14 ? 'admin' : 'user'
   return [
     { name: `${prefix}ID`, text: 'name of the Ceph user, without "client."', from: 'asked' },
-    { name: `${prefix}Key`, text: 'key of that user, as printed by `ceph auth get-key`', from: 'asked' },
+    {
+      name: `${prefix}Key`,
+      text: 'key of that user, as printed by `ceph auth get-key`; type aes256k needs Linux 7.0 or `mounter: fuse`',
+      from: 'asked',
+    },
   ]
 }

@@ -72,3 +72,9 @@ test('every machine loads the kernel module, with kubeadm', () => {
   for (const list of modules(specOf({}))) expect(list).toContain('ceph')
   for (const list of modules(sampleSpec('flux'))) expect(list).not.toContain('ceph')
 })
+
+test('only a class that names its mounter has that immutable parameter', () => {
+  const classes = classesOf(specOf({ classes: [{ name: 'old' }, { name: 'new', mounter: 'fuse' }] }))
+  expect(classes[0]?.['parameters']).not.toHaveProperty('mounter')
+  expect(classes[1]?.['parameters']).toMatchObject({ mounter: 'fuse', fsName: 'cephfs' })
+})
