@@ -19,7 +19,7 @@ export function packageExits(machine: string): ScriptExits {
     },
     [EXIT.KEY_EXPIRED]: keyProblem(
       'host.signing-key-expired',
-      "Slipway fetched the keys of its own repositories again and got no valid one. Update the key and the package lists on your mirror, or wait until the publisher extends the key, and check the machine's clock. If you pin keys, add the extended key to `kubernetes.signingKeys`.",
+      "Slipway fetched the keys of its own repositories again and got no valid one. Update the key and the package lists on your mirror, or wait until the publisher extends the key, and check the machine's clock. For a Kubernetes minor that has ended, set `kubernetes.signingKeys.fromMinor` to a supported one. If you pin keys, add the extended key to `kubernetes.signingKeys`.",
       'apply',
     ),
     [EXIT.KEY_MISMATCH]: keyProblem(

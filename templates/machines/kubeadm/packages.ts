@@ -6,13 +6,15 @@ import { osPackages } from '../common/packages.ts'
 
 /** The apt repositories of the container runtime and of Kubernetes, which has one per minor. */
 export function repositories(kubernetes: Kubeadm, mirrors: Mirrors): readonly AptRepository[] {
-  const core = mirrored(`https://pkgs.k8s.io/core:/stable:/v${minorOf(kubernetes.version)}/deb/`, mirrors.packages)
+  const core = (version: string): string =>
+    mirrored(`https://pkgs.k8s.io/core:/stable:/v${minorOf(version)}/deb/`, mirrors.packages)
   return [
     { ...runtimeRepository(kubernetes, mirrors), ...pinnedKey(kubernetes.signingKeys?.runtime) },
     {
       name: 'kubernetes',
-      keyUrl: `${core}Release.key`,
-      line: `${core} /`,
+      // Minors that had ended kept an expired copy of the key (kubernetes/release#3818).
+      keyUrl: `${core(kubernetes.signingKeys?.fromMinor ?? kubernetes.version)}Release.key`,
+      line: `${core(kubernetes.version)} /`,
       ...pinnedKey(kubernetes.signingKeys?.kubernetes),
     },
   ]

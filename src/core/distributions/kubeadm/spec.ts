@@ -1,3 +1,4 @@
+import type * as z from 'zod'
 import {
   containerdFits,
   containerdSeries,
@@ -14,7 +15,7 @@ import { resolveClusterSettings, resolveKubelet, resolveRuntime } from '../../sp
 import type { Path } from '../../spec/source-text.ts'
 import type { DistributionSpec } from '../distribution-spec.ts'
 import { validateContainerdDirectories } from './containerd-directories.ts'
-import type { Kubeadm } from '../../spec/distributions/kubeadm.ts'
+import type { Kubeadm, kubeadmSchema } from '../../spec/distributions/kubeadm.ts'
 
 export const kubeadmSpec: DistributionSpec<Kubeadm> = {
   taintsControlPlanes: true,
@@ -27,13 +28,7 @@ export const kubeadmSpec: DistributionSpec<Kubeadm> = {
     proxyMode: document.proxyMode,
     firewall: document.firewall ?? 'none',
     packages: document.packages,
-    ...(document.signingKeys && {
-      signingKeys: Object.fromEntries(
-        Object.entries(document.signingKeys).flatMap(([name, pins]) =>
-          pins ? [[name, pins.map((pin) => pin.toLowerCase())]] : [],
-        ),
-      ),
-    }),
+    ...(document.signingKeys && { signingKeys: resolveSigningKeys(document.signingKeys) }),
     ...resolveClusterSettings(document),
   }),
   validate: (draft, kubernetes) => [
@@ -44,6 +39,18 @@ export const kubeadmSpec: DistributionSpec<Kubeadm> = {
     ...checkEndpoint(draft),
   ],
   nodeOverlay: () => undefined,
+}
+
+function resolveSigningKeys({
+  kubernetes,
+  runtime,
+  fromMinor,
+}: NonNullable<z.output<typeof kubeadmSchema>['signingKeys']>): NonNullable<Kubeadm['signingKeys']> {
+  return {
+    ...(kubernetes && { kubernetes: kubernetes.map((pin) => pin.toLowerCase()) }),
+    ...(runtime && { runtime: runtime.map((pin) => pin.toLowerCase()) }),
+    ...(fromMinor !== undefined && { fromMinor: minorOf(fromMinor) }),
+  }
 }
 
 function checkVersion(draft: Draft): readonly FileProblem[] {

@@ -42,6 +42,11 @@ export const kubeadmSchema = z.strictObject({
     .strictObject({
       kubernetes: keyDigests('Kubernetes'),
       runtime: keyDigests("container runtime's"),
+      fromMinor: version
+        .optional()
+        .describe(
+          'Takes the key of the Kubernetes repository from that of another minor, such as `1.37`. They share one key, but upstream may not extend its expiry for a minor that has ended.',
+        ),
     })
     .optional()
     .describe(
@@ -59,6 +64,10 @@ export interface Kubeadm extends ClusterSettings {
   readonly firewall: 'none' | 'managed'
   /** Additional OS packages for every machine. */
   readonly packages: readonly string[]
-  /** Lower-case SHA-256 digests of the accepted key files. Absent if no key is pinned. */
-  readonly signingKeys?: Readonly<Partial<Record<'kubernetes' | 'runtime', readonly string[]>>>
+  readonly signingKeys?: {
+    /** Lower-case SHA-256 digests of the accepted key files. Absent if the key is not pinned. */
+    readonly kubernetes?: readonly string[]
+    readonly runtime?: readonly string[]
+    readonly fromMinor?: string
+  }
 }
