@@ -20,7 +20,7 @@ const VERSIONS = {
   calico: ['v3.32.1'],
   calicoWithCrds: ['v3.30.6', 'v3.31.5'],
   fleet: ['0.15.6', '0.15.7', '0.16.1'],
-  rancher: ['2.15.2'],
+  rancher: ['2.15.2', '2.15.3'],
   sopsOperator: ['0.28.0'],
   k3s: ['1.34', '1.35', '1.36', '1.37'].flatMap((minor) => patches(minor, 12)).map((version) => `${version}+k3s1`),
 } as const

@@ -1,7 +1,15 @@
+import { withInstalledRancher } from '../../templates/components/rancher.ts'
 import { digest } from '../core/base/canonical.ts'
+import { markedVersion } from '../core/gitops/bundle-directory.ts'
+import type { Bundle } from '../core/model/bundle.ts'
 import type { Facts } from '../core/model/facts.ts'
 import { planCluster } from '../core/planner/plan-cluster.ts'
-import { runningVersions, withRunningEngine, withRunningVersions } from '../core/derived/running-versions.ts'
+import {
+  runningVersions,
+  withBundleVersions,
+  withRunningEngine,
+  withRunningVersions,
+} from '../core/derived/running-versions.ts'
 import type { BuiltSpec, ClusterSpec } from '../core/spec/cluster-spec.ts'
 import { blueprint } from './blueprint.ts'
 import { withHostAddresses } from '../core/planner/hosts/names.ts'
@@ -13,14 +21,20 @@ import { withHostAddresses } from '../core/planner/hosts/names.ts'
 export function resolveVersions(parsed: BuiltSpec, facts: Facts): BuiltSpec
 export function resolveVersions(parsed: ClusterSpec, facts: Facts): ClusterSpec
 export function resolveVersions(parsed: ClusterSpec, facts: Facts): ClusterSpec {
-  if (parsed.imported !== undefined) return withRunningEngine(parsed, runningVersions(facts))
-  const spec = withHostAddresses(parsed, facts)
   const running = runningVersions(facts)
+  const held = withInstalledRancher(parsed, /^rancher-(.+)/.exec(running.fleet ?? '')?.[1])
+  if (held.imported !== undefined) return withRunningEngine(held, running)
+  const spec = withHostAddresses(held, facts)
   const { kind, version } = spec.network.cni
   const resolved = withRunningVersions(spec, running)
   if (resolved.network.cni.version === version || !isCniApplied(spec, facts)) return resolved
   // Only the image was changed, by hand. Following it would apply the CNI again without a spec edit.
   return withRunningVersions(spec, { ...running, [kind]: version })
+}
+
+/** The same without facts: keeps the versions that the committed bundle records. */
+export function resolveFromBundle(parsed: ClusterSpec, committed: Bundle): ClusterSpec {
+  return withBundleVersions(withInstalledRancher(parsed, markedVersion(committed, 'rancher')), committed)
 }
 
 function isCniApplied(spec: BuiltSpec, facts: Facts): boolean {

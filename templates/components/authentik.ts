@@ -11,7 +11,7 @@ import { componentSchema, volume } from './shared/fields.ts'
 import { hostRoute } from './shared/routing.ts'
 
 // Authentik's database migrations cannot skip a release (such as 2026.8) or go back, so raise this one release at a time.
-const CHART: Chart = { name: 'authentik', repository: 'https://charts.goauthentik.io', version: '2026.8.0' }
+const CHART: Chart = { name: 'authentik', repository: 'https://charts.goauthentik.io', version: '2026.8.7' }
 
 const schema = componentSchema('Authentik for single sign-on, with its own PostgreSQL database.', {
   host: hostName.describe('Host name.'),

@@ -19,6 +19,7 @@ import { argocdRoutes } from './framework/argocd-route.ts'
 import { repositoryAdvisories } from './framework/chart-repository.ts'
 import { withCniValues, withValuesSetting } from './framework/chart-values.ts'
 import { checkRendered } from './framework/check-rendered.ts'
+import { upstreamAdvisories } from './framework/upstream-advisories.ts'
 import { userCharts } from './framework/user-charts.ts'
 import { gatewayApi } from './gateway-api.ts'
 import { gateway } from './gateway.ts'
@@ -140,8 +141,9 @@ export function advisoriesOf(spec: ClusterSpec, components: readonly Component[]
     ...(spec.valuesWarnings ?? []),
     ...repositoryAdvisories(spec),
     ...versionAdvisories(spec),
+    ...upstreamAdvisories(spec, components),
     ...own,
-    ...importedAdvisories(spec, DEFINITIONS),
+    ...importedAdvisories(spec, DEFINITIONS, components),
     ...bucketAdvisories(spec),
     ...veleroAdvisories(spec),
     ...dnsAdvisories(spec, hostNamesOf(spec)),
@@ -174,7 +176,7 @@ function renderDefinitions(spec: ClusterSpec): readonly Component[] {
     last.push(...(definition.renderLast?.(spec, settings) ?? []))
   }
   const monitors = ifNetworkManaged(spec, hubbleMonitor)
-  return withNamespaces([
+  return withNamespaces(spec, [
     ...components,
     ...last,
     ...postgresqlDumps(spec),

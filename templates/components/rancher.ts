@@ -2,6 +2,7 @@ import * as z from 'zod'
 import { valueAt } from '../../src/core/base/records.ts'
 import { minorOf } from '../../src/core/catalog/catalog.ts'
 import type { Advisory } from '../../src/core/model/blueprint.ts'
+import { compareVersions } from '../../src/core/catalog/known-faults.ts'
 import type { Component, KubeObject } from '../../src/core/model/component.ts'
 import type { FileProblem } from '../../src/core/base/problem.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
@@ -18,7 +19,7 @@ import { knownCluster } from './shared/known-cluster.ts'
 const CHART: Chart = {
   name: 'rancher',
   repository: 'https://releases.rancher.com/server-charts/stable',
-  version: '2.15.2',
+  version: '2.15.3',
   // From `kubeVersion` in each chart.
   minimumOnKubernetes: { '1.34': '2.13.0', '1.35': '2.14.0', '1.36': '2.15.0' },
 }
@@ -211,4 +212,16 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
   const route = hostRoute(spec, { name: NAME, namespace: NAMESPACE, host, service: NAME, port: 80, issuer })
   // The route stays too, because downstream clusters connect to this host name.
   return [chart, ...route.map((component) => ({ ...component, stateful: true }))]
+}
+
+/**
+ * The runner installs a Rancher that provides the engine, so a raised default would reach it with no pull request.
+ * Without `version`, it therefore stays on an older version that is installed.
+ */
+export function withInstalledRancher<Spec extends ClusterSpec>(spec: Spec, installed: string | undefined): Spec {
+  const settings = spec.components.rancher
+  if (settings === undefined || settings.version !== undefined || installed === undefined || !providesEngine(spec))
+    return spec
+  if (!/^2\.\d+\.\d+$/.test(installed) || compareVersions(installed, CHART.version) >= 0) return spec
+  return { ...spec, components: { ...spec.components, rancher: { ...settings, version: installed } } }
 }

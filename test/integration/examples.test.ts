@@ -114,7 +114,7 @@ const STORIES: readonly Story[] = [
       }),
     async check(site, pull) {
       expect((await site.facts(site.text)).gitops).toMatchObject({
-        version: 'rancher-2.15.2',
+        version: 'rancher-2.15.3',
         status: { state: 'ready' },
       })
       const hosts = await site.kubectl('get', 'ingress', '-A', '-o', 'jsonpath={.items[*].spec.rules[0].host}')

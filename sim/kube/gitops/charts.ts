@@ -16,7 +16,7 @@ export const KNOWN_CHARTS: Readonly<Record<string, { readonly version: string; r
     ],
   },
   alloy: { version: '1.16.0' },
-  authentik: { version: '2026.8.0' },
+  authentik: { version: '2026.8.7' },
   'cloudnative-pg': { version: '0.29.0', crds: [['postgresql.cnpg.io/v1', 'Cluster', 'clusters']] },
   'external-dns': { version: '1.21.1', crds: [['externaldns.k8s.io/v1alpha1', 'DNSEndpoint', 'dnsendpoints']] },
   'ceph-csi-cephfs': { version: '3.15.0' },
@@ -24,7 +24,7 @@ export const KNOWN_CHARTS: Readonly<Record<string, { readonly version: string; r
   'dcgm-exporter': { version: '4.6.0' },
   jupyterhub: { version: '4.4.0' },
   'nvidia-device-plugin': { version: '0.18.0' },
-  velero: { version: '12.1.0' },
+  velero: { version: '12.2.1' },
   cilium: { version: '1.18.4' },
   'gpu-operator': { version: 'v25.10.0', crds: [['nvidia.com/v1', 'ClusterPolicy', 'clusterpolicies', 'Cluster']] },
   'kube-prometheus-stack': {

@@ -1,4 +1,6 @@
 import { count } from '../../core/base/count.ts'
+import { fixedFaults } from '../../core/gitops/fixed-faults.ts'
+import { plainText } from '../../core/report/escape.ts'
 import type { Bundle } from '../../core/model/bundle.ts'
 import { canonical } from '../../core/base/canonical.ts'
 import { bootstrappedByFlux, gitopsDirectory } from '../../core/spec/layout.ts'
@@ -27,18 +29,19 @@ export async function openBundlePullRequest(
   const { cluster } = tree
   const { bundle, seed } = await deriveWithFacts(app, info, head, cluster)
   if (!bundle || bootstrappedByFlux(cluster, [...tree.files.keys()])) return false
-  const { changes, files } = await bundleDifference(app, info, head, tree, bundle, seed)
+  const { changes, files, previous = new Map() } = await bundleDifference(app, info, head, tree, bundle, seed)
   if (changes.length === 0) return true
   if (!(await readPolicy(app, info)).policy?.bundles.commit) return false
   if (await hasOpenPullRequest(app, info, head, tree, { bundle, seed })) return false
   const branch = await availableBranch(app, info, `${branchPrefix(cluster)}${head.slice(0, COMMIT_DIGITS)}`)
   await commitToOwnBranch(app, info, { branch, base: head, files, message: bundleMessage(cluster) })
   const title = `Update the bundle of ${cluster}`
-  const body = [
+  const summary = [
     `The bundle of \`${cluster}\` on \`${info.defaultBranch}\` does not match its \`cluster.yaml\``,
     `(${count(changes.length, 'file')}). The GitOps engine deploys the bundle, so merge this ${requestTerm(info)} to apply the spec.`,
     'Either a newer Slipway renders it differently, or a commit was merged without its bundle.',
   ].join(' ')
+  const body = [summary, ...fixedFaults(previous, bundle).map((text) => `${plainText(text)}.`)].join('\n\n')
   const pull = await forge.createPullRequest(info, { branch, base: info.defaultBranch, title, body })
   app.log.info('opened a bundle pull request', { cluster, pull: pull.number })
   return false

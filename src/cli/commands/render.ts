@@ -14,7 +14,8 @@ import {
 } from '../../core/model/bundle.ts'
 import { bootstrappedByFlux, gitopsDirectory, secretsDirectory } from '../../core/spec/layout.ts'
 import { terminalProblems } from '../../core/report/terminal.ts'
-import { withBundleVersions } from '../../core/derived/running-versions.ts'
+import { resolveFromBundle } from '../../blueprint/versions.ts'
+import { fixedFaults } from '../../core/gitops/fixed-faults.ts'
 import { missingCredentialWarnings } from '../../core/gitops/encrypted-secret.ts'
 import type { ClusterSpec } from '../../core/spec/cluster-spec.ts'
 import { noOrigin } from '../../forge/local/index.ts'
@@ -28,6 +29,7 @@ import { sourceWarningText } from '../workspace/gitops-source.ts'
 import { Problem } from '../../core/base/problem.ts'
 
 interface Rendered {
+  readonly upgrades?: readonly string[]
   readonly cluster: string
   readonly files: Bundle
   readonly changes: readonly BundleChange[]
@@ -73,6 +75,8 @@ export const render: CommandSpec<{ readonly check?: boolean; readonly stdout?: b
       await assertEngineInstallable(await findRunnerConfig(workspace.copy.root, globals, terminal), spec)
     if (written) for (const spec of specs) await assertRemovalsProtected(workspace, spec)
     if (written) for (const one of rendered) write(workspace.copy.root, one)
+    for (const { cluster, upgrades = [] } of rendered)
+      for (const text of upgrades) printError(`! ${cluster}: ${text}.\n`)
     const changes = rendered.flatMap((one) => one.changes)
     if (options.stdout === true)
       for (const { files } of rendered) for (const [path, text] of files) print(`---\n# ${path}\n${text}`)
@@ -115,7 +119,7 @@ async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<R
   const present = await workspace.read(await workspace.paths(gitopsDirectory(spec)))
   const own = await workspace.paths(apps)
   const there = { apps: own.length > 0, bundle: present.size > 0 }
-  const implied = blueprint(withBundleVersions(spec, present))
+  const implied = blueprint(resolveFromBundle(spec, present))
   const credentialWarning = missingCredentialWarnings(spec, implied.components, [...own, ...secrets])
   const files = bundle({
     ...Object.fromEntries(implied.bundle),
@@ -126,6 +130,7 @@ async function renderCluster(workspace: Workspace, spec: ClusterSpec): Promise<R
     cluster: spec.name,
     files,
     changes: bundleChanges(present, files),
+    upgrades: fixedFaults(present, files),
     ...(spec.imported !== undefined && isFirstBundle(present, implied.bundle) && { newEngine: spec }),
     ...(there.apps || isSeeded(there) || spec.gitops.engine === 'none' ? {} : { emptyApps: apps }),
     ...(credentialWarning === undefined ? {} : { credentialWarning }),

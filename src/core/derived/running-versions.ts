@@ -1,5 +1,6 @@
 import { type Addon, addonRelease, defaultAddonRelease, minorOf, runsOn } from '../catalog/catalog.ts'
 import { distributionOf } from '../distributions/index.ts'
+import { markedVersion } from '../gitops/bundle-directory.ts'
 import type { Facts, KubernetesFacts, RunningVersions } from '../model/facts.ts'
 import { newestVersion } from '../catalog/kubernetes-version.ts'
 import type { BuiltSpec, ClusterSpec, Floating, ImportedSpec } from '../spec/cluster-spec.ts'
@@ -96,7 +97,6 @@ export function withBackupVersion(spec: BuiltSpec, backupVersion: string, facts:
 export function withBundleVersions(spec: ClusterSpec, bundle: ReadonlyMap<string, string>): ClusterSpec {
   if (spec.imported !== undefined) return spec
   const { kind } = spec.network.cni
-  const marks = new RegExp(`slipway\\.dev/component: ${kind}\\s+slipway\\.dev/version: (\\S+)`)
-  const [version] = [...bundle.values()].flatMap((text) => marks.exec(text)?.[1] ?? [])
+  const version = markedVersion(bundle, kind)
   return version === undefined ? spec : withRunningVersions(spec, { [kind]: version })
 }

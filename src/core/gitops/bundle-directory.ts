@@ -6,6 +6,12 @@ export function marks(component: Component): Readonly<Record<string, string>> {
   return { 'slipway.dev/component': component.name, 'slipway.dev/version': versionOf(component) }
 }
 
+/** The version with which a rendered bundle marks a component. */
+export function markedVersion(bundle: ReadonlyMap<string, string>, component: string): string | undefined {
+  const mark = new RegExp(`slipway\\.dev/component: ${component}\\s+slipway\\.dev/version: (\\S+)`)
+  return [...bundle.values()].flatMap((text) => mark.exec(text)?.[1] ?? [])[0]
+}
+
 /** A component's version, or `repository` for a directory of the user's repository. */
 export function versionOf(component: Component): string {
   return component.source.from === 'path' ? 'repository' : component.source.version

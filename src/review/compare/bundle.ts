@@ -1,5 +1,8 @@
+import { withInstalledRancher } from '../../../templates/components/rancher.ts'
 import { canonical } from '../../core/base/canonical.ts'
 import { valueAt } from '../../core/base/records.ts'
+import { markedVersion } from '../../core/gitops/bundle-directory.ts'
+import { fixedFaults } from '../../core/gitops/fixed-faults.ts'
 import type { DataLoss, ManifestChanges } from '../../core/gitops/manifest-review.ts'
 import { gitopsDirectory } from '../../core/spec/layout.ts'
 import type { ReviewParser } from '../resolver/cache.ts'
@@ -41,9 +44,9 @@ export async function compareBundles(
   if (![...after.files.keys()].some(isInBundle))
     return { ...NO_CHANGES, notes: [`\`${root}\` is removed: a running engine reports an error, and prunes nothing`] }
   // One batch here saves a request for each level of references.
-  await before.read(committed)
+  const installed = await before.read(committed)
   const texts = await after.read(changed.filter((path) => after.files.has(path)))
-  const rendered = now.spec && blueprint(now.spec).bundle
+  const rendered = now.spec && blueprint(withInstalledRancher(now.spec, markedVersion(installed, 'rancher'))).bundle
   const edited = changed.filter((path) => rendered?.get(path) !== texts.get(path))
 
   const { engine, repositoryUrl } = old.target
@@ -67,7 +70,10 @@ export async function compareBundles(
       ...(edited.length === 0 ? [] : sourceLoss(previous, next, root)),
     ],
     objects: objects.filter(({ file }) => !isInBundle(file)),
-    notes: edited.map((path) => `\`${path}\` is not what the cluster file renders, and the engine applies it as it is`),
+    notes: [
+      ...fixedFaults(installed, texts),
+      ...edited.map((path) => `\`${path}\` is not what the cluster file renders, and the engine applies it as it is`),
+    ],
   }
 }
 

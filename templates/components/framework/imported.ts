@@ -1,10 +1,13 @@
 // On its own clusters Slipway prepares the hosts for a component. On an imported one it can only say what is needed.
 import type { Advisory } from '../../../src/core/model/blueprint.ts'
+import type { Component } from '../../../src/core/model/component.ts'
+import { listNames } from '../../../src/core/base/name-list.ts'
 import type { FileProblem } from '../../../src/core/base/problem.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { ComponentSettings } from '../../../src/core/spec/component-settings.ts'
 import { type CommonDraft, problemAt } from '../../../src/core/spec/draft.ts'
 import type { Path } from '../../../src/core/spec/source-text.ts'
+import { POD_SECURITY_LABEL, privilegedNamespaces } from '../namespaces.ts'
 import { at, type ComponentDefinition } from '../shared/definition.ts'
 
 type ByComponent = readonly (readonly [keyof ComponentSettings, string])[]
@@ -49,6 +52,7 @@ export function checkImported(draft: CommonDraft): readonly FileProblem[] {
 export function importedAdvisories(
   spec: ClusterSpec,
   definitions: readonly ComponentDefinition[],
+  rendered: readonly Component[],
 ): readonly Advisory[] {
   const { imported, components } = spec
   if (imported === undefined) return []
@@ -65,5 +69,17 @@ export function importedAdvisories(
       what: `\`${name}\` needs a LoadBalancer address`,
       remedy: 'Add `metallb`, unless the cluster has its own load balancer',
     })),
+    ...podSecurityAdvisories(privilegedNamespaces(spec, rendered)),
+  ]
+}
+
+/** Flux and Argo CD never change a namespace that exists. */
+function podSecurityAdvisories(namespaces: readonly string[]): readonly Advisory[] {
+  if (namespaces.length === 0) return []
+  return [
+    {
+      what: `Pods in ${listNames(namespaces)} need the Pod Security level \`privileged\`, which Slipway sets on the namespaces that it creates`,
+      remedy: `If one exists already and its pods are rejected, run \`kubectl label --overwrite namespace NAME ${POD_SECURITY_LABEL}=privileged\`. The label restarts nothing`,
+    },
   ]
 }

@@ -1,4 +1,5 @@
 import { minorOf } from '../../../src/core/catalog/catalog.ts'
+import { compareVersions } from '../../../src/core/catalog/known-faults.ts'
 import type { Advisory } from '../../../src/core/model/blueprint.ts'
 import type { ClusterSpec } from '../../../src/core/spec/cluster-spec.ts'
 
@@ -22,7 +23,7 @@ export interface Chart {
 export function chartVersion({ version: pinned }: Chart, requested: string | undefined): string | undefined {
   if (requested === undefined) return pinned
   const version = plain(requested)
-  if (version.split('.').length !== 3 || compare(version, firstOfSeries(pinned)) < 0) return undefined
+  if (version.split('.').length !== 3 || compareVersions(version, firstOfSeries(pinned)) < 0) return undefined
   return pinned.startsWith('v') ? `v${version}` : version
 }
 
@@ -41,19 +42,23 @@ export function versionAdvisory(
 ): Advisory | undefined {
   const field = `\`components.${name}.version\``
   const minimum = minimumVersion(chart, spec)
-  if (compare(requested, minimum) < 0)
+  if (compareVersions(requested, minimum) < 0)
     return {
       what: `Chart ${chart.name} ${requested} is older than ${minimum}, the first version that works with this cluster's settings`,
       remedy: `Remove ${field}, or set it to ${minimum} or later`,
       code: 'compat.chart-version',
       path: ['spec', 'components', name, 'version'],
     }
-  if (chart.fillsFleetBundle === true && spec.gitops.engine === 'fleet' && compare(requested, chart.version) > 0)
+  if (
+    chart.fillsFleetBundle === true &&
+    spec.gitops.engine === 'fleet' &&
+    compareVersions(requested, chart.version) > 0
+  )
     return {
       what: `Chart ${chart.name} ${requested} is untested, and may not fit in a Fleet bundle, which etcd limits to 1.5 MiB`,
       remedy: `If Fleet reports "request is too large", remove ${field}`,
     }
-  if (compare(firstOfSeries(requested), firstOfSeries(chart.version)) <= 0) return undefined
+  if (compareVersions(firstOfSeries(requested), firstOfSeries(chart.version)) <= 0) return undefined
   return {
     what: `Chart ${chart.name} ${requested} is untested, and may take different values than ${chart.version}`,
     remedy: `Read its upgrade notes, and adjust \`components.${name}.values\` if needed`,
@@ -61,7 +66,6 @@ export function versionAdvisory(
 }
 
 const plain = (version: string): string => version.replace(/^v/, '')
-const compare = (a: string, b: string): number => plain(a).localeCompare(plain(b), 'en', { numeric: true })
 
 function firstOfSeries(version: string): string {
   const [major = '', minor = ''] = plain(version).split('.')

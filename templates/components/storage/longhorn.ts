@@ -14,7 +14,7 @@ import { knownCluster } from '../shared/known-cluster.ts'
 const CHART: Chart = {
   name: 'longhorn',
   repository: 'https://charts.longhorn.io',
-  version: '1.12.1',
+  version: '1.12.2',
   minimum: '1.12.1',
 }
 

@@ -10,7 +10,9 @@ import { engineChart, hasOptionalMachine } from '../engine-component.ts'
 import type { Chart } from '../shared/chart.ts'
 import { LONGHORN_DRIVER } from './longhorn.ts'
 
-const CHART: Chart = { name: 'velero', repository: 'https://vmware-tanzu.github.io/helm-charts', version: '12.1.0' }
+const CHART: Chart = { name: 'velero', repository: 'https://vmware-tanzu.github.io/helm-charts', version: '12.2.1' }
+/** Newer than the chart's 1.18.2, in which a timeout loses all volumes of a backup. Remove it once the chart has caught up. */
+const IMAGE_TAG = 'v1.18.4'
 /** The plugin's 1.14 goes with Velero 1.18. */
 const S3_PLUGIN = 'docker.io/velero/velero-plugin-for-aws:v1.14.0'
 const NAME = 'velero'
@@ -86,6 +88,7 @@ function values(spec: ClusterSpec, { schedule, keepFor, s3, region, namespaces }
     ...(snapshots ? { snapshotMoveData: true, resourcePolicy: { kind: 'configmap', name: `${NAME}-volumes` } } : {}),
   }
   return {
+    image: { tag: IMAGE_TAG },
     initContainers: [{ name: 'aws', image: S3_PLUGIN, volumeMounts: [{ name: 'plugins', mountPath: '/target' }] }],
     credentials: { useSecret: false, extraSecretRef: s3.secret },
     // The mount keeps Velero from starting before the generated password exists.
