@@ -48,6 +48,31 @@ export function traceCrashPoints(...cuts: readonly CrashPoint[]) {
   }
 }
 
+/**
+ * Fails each operation the first time that it occurs. Runs that resume each other then pass all crash points on one
+ * cluster, which suits a change whose cluster is slow to build.
+ * @param sample - Limits the failures to the operations whose names match.
+ */
+export function crashAtEveryPoint(sample = /./) {
+  const struck = new Set<string>()
+  const strikes = (what: string): boolean => sample.test(what) && !struck.has(what) && struck.add(what).has(what)
+  return {
+    struck: struck as ReadonlySet<string>,
+    /** The journal hook for one run, which crashes once. */
+    nextRun() {
+      let hasCrashed = false
+      return ({ step, kind }: JournalEntry, stop: () => void): void => {
+        if (hasCrashed || !strikes(`${kind} of ${step}`)) return
+        hasCrashed = true
+        stop()
+        throw new Crash('power loss')
+      }
+    },
+    scripts: { when: (call) => strikes(scriptName(call)) } satisfies FaultRule,
+    writes: { when: (call) => !call.startsWith('GET ') && strikes(requestName(call)) } satisfies FaultRule,
+  }
+}
+
 /** A name that is stable across runs. Variables hold keys and tokens, so they are omitted. */
 function scriptName(call: string): string {
   const [command = ''] = call.split('\n', 1)

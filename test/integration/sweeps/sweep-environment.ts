@@ -7,6 +7,7 @@ import type { Actions } from '../../../runner/executor/action.ts'
 import type { JournalEntry } from '../../../runner/executor/journal.ts'
 import { runPlan, type RunOutcome } from '../../../runner/executor/run-plan.ts'
 import { gatherFacts } from '../../../runner/facts/gather.ts'
+import { factsArchive } from '../../../runner/state/facts-archive.ts'
 import { fileKeystore } from '../../../runner/state/keystore.ts'
 import type { Lan } from '../../../runner/lan/lan.ts'
 import { openLan } from '../../../runner/workflows/open-lan.ts'
@@ -41,10 +42,12 @@ export interface RunOptions {
 export interface SweepOptions {
   readonly version?: string
   readonly distribution?: 'kubeadm' | 'k3s'
+  /** Changes the text of the spec. */
+  readonly edit?: (text: string) => string
 }
 
 /** An environment for one control plane and one worker on a simulated Proxmox, with a reachable repository. */
-export async function sweepEnvironment({ version = '1.36', distribution = 'kubeadm' }: SweepOptions = {}) {
+export async function sweepEnvironment({ version = '1.36', distribution = 'kubeadm', edit }: SweepOptions = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'slipway-sweep-'))
   const forge = await simGithub({ seed: 7 })
   await forge.createUser('ada')
@@ -63,9 +66,11 @@ export async function sweepEnvironment({ version = '1.36', distribution = 'kubea
     branch: 'main',
     knownHosts: forge.knownHosts.trim().split('\n'),
   }
-  const specOf = (wanted: string) => {
+  const specOf = (wanted: string, change = edit) => {
     const text = CLUSTER.replace('version: 1.36 ', `version: ${wanted} `).replace('kubeadm,', `${distribution},`)
-    const { spec: parsed, problems } = parseClusterSpec(text, 'clusters/home/cluster.yaml', { repository })
+    const { spec: parsed, problems } = parseClusterSpec(change?.(text) ?? text, 'clusters/home/cluster.yaml', {
+      repository,
+    })
     if (parsed === undefined) throw new Error(problems.map(({ what }) => what).join('\n'))
     return builtSpec(parsed)
   }
@@ -91,8 +96,12 @@ export async function sweepEnvironment({ version = '1.36', distribution = 'kubea
       },
       clock,
     )
+  const archive = factsArchive(keys)
   const planFor = async (lan: Lan) => {
-    const { plan, problems: refusals } = planCluster(spec, drawn, await gatherFacts(spec, lan))
+    const before = archive.last('local', spec.name)
+    const facts = await gatherFacts(spec, lan, before)
+    if (before !== undefined) archive.save('local', facts)
+    const { plan, problems: refusals } = planCluster(spec, drawn, facts)
     if (plan === undefined) throw new Error(refusals.map(({ what }) => what).join('\n'))
     return plan
   }
@@ -106,6 +115,13 @@ export async function sweepEnvironment({ version = '1.36', distribution = 'kubea
     /** Changes the desired Kubernetes version. */
     want(wanted: string): void {
       spec = specOf(wanted)
+      drawn = blueprint(spec)
+    },
+    /** Edits the original spec. From now on the runner stores its facts, which removing a machine needs. */
+    async change(change: (text: string) => string): Promise<void> {
+      await using lan = await open()
+      archive.save('local', await gatherFacts(spec, lan))
+      spec = specOf(version, change)
       drawn = blueprint(spec)
     },
     /** One runner process: it starts, gathers facts, plans, runs and exits. */
@@ -140,7 +156,7 @@ export async function sweepEnvironment({ version = '1.36', distribution = 'kubea
     async state() {
       await using lan = await open()
       const done = world.hosts.names().flatMap((name) => world.hosts.mutations(name))
-      const cluster = world.kube.clusterAt('10.4.0.11:6443')
+      const cluster = world.kube.clusterAt(`${spec.endpoint.host}:${spec.endpoint.port}`)
       const nodes = await cluster?.kubectl(['get', 'nodes', '--no-headers'], '')
       return {
         left: (await planFor(lan)).steps.map(({ id }) => id),
