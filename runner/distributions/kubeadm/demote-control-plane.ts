@@ -7,6 +7,8 @@ import type { Action, ActionContext } from '../../executor/action.ts'
 import { EXIT } from '../../host/exit-status.ts'
 import { runScript, tryScript } from '../../host/run-script.ts'
 import { shellScript } from '../../host/shell-script.ts'
+import { targetOf } from '../../host/ssh-target.ts'
+import { virtualIp } from '../../host/virtual-ip.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { etcdState } from './etcd-quorum.ts'
 import { isEtcdMember, leaveEtcd } from './leave-etcd.ts'
@@ -17,6 +19,7 @@ const READY_WITHIN_MS = 10 * 60_000
 const SCRIPT_TIMEOUT_MS = 6 * 60_000
 const ENDPOINT_UNSERVED = 'kubeadm.endpoint-unserved'
 
+const AWAIT_VIP = shellScript('distributions/kubeadm/scripts/kube-vip/await-running.sh')
 const STOP_API_SERVER = shellScript('distributions/kubeadm/scripts/static-pods/stop-api-server.sh')
 const MOVE_LEADER = shellScript('distributions/kubeadm/scripts/etcd/move-leader.sh')
 
@@ -34,18 +37,32 @@ export const demoteControlPlane: Action<'demote-control-plane', Lan> = {
   },
 }
 
-/** The old control plane's pods are evicted next, and in a cluster of one node only the successor can take them. */
+/** Waits until a new control plane can take the old one's pods and its virtual IP. Both need images that take a while. */
 async function awaitSuccessor({ node }: Demotion, lan: Lan, context: ActionContext): Promise<void> {
-  const names = lan.spec.machines.filter(({ role }) => role === 'control-plane').map(({ name }) => name)
-  await waitFor(lan.clock, { ...context, withinMs: READY_WITHIN_MS }, async () => {
+  const machines = lan.spec.machines.filter(({ role }) => role === 'control-plane')
+  const successor = await waitFor(lan.clock, { ...context, withinMs: READY_WITHIN_MS }, async () => {
     const nodes = await (await lan.kube()).list('v1', 'Node')
-    if (nodes.some((one) => names.includes(one.metadata.name) && conditionOf(one, 'Ready')?.status === 'True')) return
-    return pending('waiting for a new control plane to be Ready', {
-      code: 'kube.node-not-back',
-      what: `no new control plane became Ready, so ${node} was not changed`,
-      remedy: `Check \`journalctl -u kubelet\` and the CNI's pod on ${names[0]}.`,
+    const ready = nodes.filter((one) => conditionOf(one, 'Ready')?.status === 'True')
+    return (
+      machines.find(({ name }) => ready.some(({ metadata }) => metadata.name === name)) ??
+      pending('waiting for a new control plane to be Ready', {
+        code: 'kube.node-not-back',
+        what: `no new control plane became Ready, so ${node} was not changed`,
+        remedy: `Check \`journalctl -u kubelet\` and the CNI's pod on ${machines[0]?.name}.`,
+        next: 'apply',
+      })
+    )
+  })
+  if (virtualIp(lan.spec) === '') return
+  await runScript(lan, targetOf(successor, lan), AWAIT_VIP, {
+    timeoutMs: SCRIPT_TIMEOUT_MS,
+    signal: context.signal,
+    failure: {
+      operation: `waiting for kube-vip on ${successor.name}`,
+      code: 'kubeadm.kube-vip',
+      remedy: `Check \`kubectl -n kube-system describe pod kube-vip-${successor.name}\`.`,
       next: 'apply',
-    })
+    },
   })
 }
 

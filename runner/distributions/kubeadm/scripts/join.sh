@@ -10,6 +10,7 @@ exec 9> /var/lib/slipway/kubeadm.lock
 flock -w 600 9 || { echo "kubeadm is still running on this host" >&2; exit 1; }
 # The join succeeded but was interrupted before it was recorded. The node may run pods, so it is not reset.
 if [ "$MEMBER" = yes ] && [ "$owner" = "$MARK" ] && [ -e /etc/kubernetes/kubelet.conf ] && [ ! -e /var/lib/slipway/joined ]; then
+  source ./write-files.sh
   date -u +%FT%TZ > /var/lib/slipway/joined
 fi
 if [ ! -e /var/lib/slipway/joined ]; then

@@ -88,8 +88,8 @@ export function planDemotions(context: PlanContext, draft: PlanDraft): void {
       step: { kind: 'demote-control-plane', cluster: spec.name, node: name, target, mark: ownerMark(spec, name) },
       after: draft.leaves,
       machine: name,
-      impact: 'drain',
-      summary: 'its API server stops and it leaves etcd; its pods keep running',
+      impact: 'restart',
+      summary: 'its API server stops and it leaves etcd; its kubelet restarts, and its pods keep running',
       uses: [`etcd:${spec.name}`],
     })
   }

@@ -8,7 +8,7 @@ import { readRunnerConfig, type RunnerConfig } from '../../../../runner/config.t
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
 import { noFacts } from '../../../../src/core/model/facts.ts'
 import type { BuiltSpec } from '../../../../src/core/spec/cluster-spec.ts'
-import { applied, homeSpec, planOf } from '../../core/plan-spec.ts'
+import { applied, homeSpec, planOf, vm } from '../../core/plan-spec.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'slipway-now-'))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
@@ -88,6 +88,21 @@ test('evaluates the policy on more than the repairs for a full plan while the AP
   const denying = { ...allowing, allow: { ...allowing.allow, vmids: ['900-949'] } }
   expect(revalidatePlan(job, withoutVm, allowing)).toHaveProperty('plan')
   expect(revalidatePlan(job, withoutVm, denying)).toMatchObject({ refusal: { code: 'runner.denied' } })
+})
+
+test('has the app plan again if the API is unreachable while a control plane is being replaced', () => {
+  const next = homeSpec({
+    machines: [vm('cp-2', { role: 'control-plane', vmid: 402, address: '10.4.0.12' }), ...spec.machines.slice(1)],
+    endpoint: { ...spec.endpoint, host: '10.4.0.10', keptBy: 'external' },
+  })
+  const old = living.machines['cp-1']!
+  const login = { hostKey: 'ssh-ed25519 AAAA', login: { address: '10.4.0.11', port: 22, user: 'slipway' } }
+  const facts = { ...living, machines: { ...living.machines, 'cp-1': { ...old, host: { ...old.host!, ...login } } } }
+  const job = { plan: planOf(next, facts), spec: next, blueprint: blueprint(next), facts }
+  const { kubernetes: _, gitops: __, ...rest } = facts
+  expect(revalidatePlan(job, { ...rest, apiSilent: true }, config('data-loss'))).toMatchObject({
+    refusal: { code: 'runner.planned-silent' },
+  })
 })
 
 test('has the app plan again if a node is back with changes that the plan left out', () => {

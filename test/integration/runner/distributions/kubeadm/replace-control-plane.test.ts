@@ -12,6 +12,7 @@ import { CP_1, only, simulatedSite, type Site } from '../../../../unit/runner/si
 
 const KINDS = kindsCoveredBy('test/integration/runner/distributions/kubeadm/replace-control-plane.test.ts')
 const API_SERVER = '/etc/kubernetes/manifests/kube-apiserver.yaml'
+const KUBE_VIP = '/etc/kubernetes/manifests/kube-vip.yaml'
 const withoutEngine = only(
   'snapshot-etcd',
   'admit-control-plane',
@@ -46,7 +47,7 @@ test('replaces the only node, an existing host with a managed firewall', async (
     machines: [CP_1, { name: 'cp-2', address: '10.4.0.12', role: 'worker' }],
     kubernetes: '{ distribution: kubeadm, version: 1.36.3, firewall: managed }',
     cni: '{ kind: flannel }',
-    endpoint: '{ address: 10.4.0.10, port: 6443, keptBy: external }',
+    endpoint: '{ address: 10.4.0.10, port: 6443, keptBy: kube-vip }',
     more: `backup: { etcd: { recipients: [${recipient}] } }`,
   })
   const { hosts, kube } = site.world
@@ -80,11 +81,19 @@ test('replaces the only node, an existing host with a managed firewall', async (
   expect(hosts.mutations('cp-1')).toContain('etcdctl member remove cp-2')
   expect(members()).toEqual(['cp-1', 'cp-2'])
 
+  // One that was interrupted just after kubeadm still gets kube-vip.
+  await hosts.runAsRoot('cp-2', `mv /var/lib/slipway/joined /var/lib/slipway/making && rm ${KUBE_VIP}`)
+  expect(failures(await site.run(plan, only('join-node'), lan))).toEqual([])
+  expect(hosts.readFile('cp-2', KUBE_VIP)).toBeDefined()
+
   // The old one keeps serving while the endpoint does not reach its successor.
+  await hosts.runAsRoot('cp-2', `mv ${KUBE_VIP} /root/kube-vip.yaml`)
+  expect(failures(await site.run(plan, withoutEngine, lan))).toEqual(['demote-control-plane/cp-1: kubeadm.kube-vip'])
+  await hosts.runAsRoot('cp-2', `mv /root/kube-vip.yaml ${KUBE_VIP}`)
   const refused = await site.run(plan, withoutEngine, withStaleBalancer(lan))
   expect(failures(refused)).toEqual(['demote-control-plane/cp-1: kubeadm.endpoint-unserved'])
   expect(members()).toEqual(['cp-1', 'cp-2'])
-  expect(hosts.readFile('cp-1', API_SERVER)).toBeDefined()
+  for (const manifest of [API_SERVER, KUBE_VIP]) expect(hosts.readFile('cp-1', manifest)).toBeDefined()
   const { leaving, unschedulable } = (await gatherFacts(spec, lan, seen)).kubernetes!.nodes['cp-1']!
   expect({ leaving, unschedulable }).toEqual({ leaving: undefined, unschedulable: false })
 
