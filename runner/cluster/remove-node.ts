@@ -15,6 +15,8 @@ import { inspectionFailure, runScript } from '../host/run-script.ts'
 
 const TIMEOUT_MS = 10 * 60_000
 const INSPECT_TIMEOUT_MS = 60_000
+/** The machine is gone, and a host with another key has its address. */
+const OTHER_HOST = Symbol('other host')
 
 export const removeNode: Action<'remove-node', Lan> = {
   timeoutMs: TIMEOUT_MS,
@@ -40,11 +42,11 @@ export const removeNode: Action<'remove-node', Lan> = {
 /** True if the host still has this cluster's marker. An unreachable host counts as clean. */
 async function isMarked({ target }: Step<'remove-node'>, lan: Lan, context: ActionContext): Promise<boolean> {
   const output = target === undefined ? undefined : await inspectOwner(target, lan, context)
-  if (target === undefined || output === undefined || trustsAnotherCa(output, lan)) return false
+  if (target === undefined || typeof output !== 'string' || trustsAnotherCa(output, lan)) return false
   return parseOwnerMark(output) === ownerMark(lan.spec, target.machine)
 }
 
-/** Drops the step's SSH target if the host has since joined another cluster, so that it is not reset. */
+/** Drops the step's SSH target if the host has since joined another cluster, or is another host, so that it is not reset. */
 async function withOwnTarget(
   step: Step<'remove-node'>,
   lan: Lan,
@@ -52,16 +54,22 @@ async function withOwnTarget(
 ): Promise<Step<'remove-node'>> {
   const { target, ...rest } = step
   const output = target === undefined ? undefined : await inspectOwner(target, lan, context)
-  if (output === undefined || !trustsAnotherCa(output, lan)) return step
-  context.progress(`${step.node} now belongs to another cluster and is not reset`)
+  if (output === undefined || (output !== OTHER_HOST && !trustsAnotherCa(output, lan))) return step
+  const reason = output === OTHER_HOST ? 'no longer responds with its host key' : 'now belongs to another cluster'
+  context.progress(`${step.node} ${reason} and is not reset`)
   return rest
 }
 
 /** The host's ownership marker and trusted CA. `undefined` if it is unreachable. */
-async function inspectOwner(target: SshTarget, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
+async function inspectOwner(
+  target: SshTarget,
+  lan: Lan,
+  { signal }: ActionContext,
+): Promise<string | typeof OTHER_HOST | undefined> {
   const options = { timeoutMs: INSPECT_TIMEOUT_MS, signal, failure: inspectionFailure(target.machine) }
   return await runScript(lan, target, INSPECT_OWNER, options).catch((error: unknown) => {
     if (isProblem(error, 'ssh.unreachable')) return undefined
+    if (isProblem(error, 'ssh.host-key-changed')) return OTHER_HOST
     throw error
   })
 }

@@ -14,6 +14,9 @@ const withSuccessor = (text: string): string =>
   text.replace('name: cp-1', 'name: cp-2').replace('id: 401, address: 10.4.0.11', 'id: 403, address: 10.4.0.13')
 
 const CASES = [
+  ['crash', 'from its own address to kube-vip', undefined, KUBE_VIP],
+  ['lost response', "from its own address to its successor's", undefined, undefined],
+  ['crash', "from its own address to its successor's", undefined, undefined],
   ['crash', 'behind kube-vip', KUBE_VIP, KUBE_VIP],
   ['lost response', 'behind kube-vip', KUBE_VIP, KUBE_VIP],
 ] as const

@@ -3,7 +3,7 @@ import type { ProblemFields } from '../../base/problem.ts'
 import { bareVersion } from '../../catalog/kubernetes-version.ts'
 import { apiOutage } from '../../model/facts/observations.ts'
 import { API_UNREACHABLE } from '../../model/plan.ts'
-import { isRepairOnly, type PlanContext } from '../../planning/context.ts'
+import { isRepairOnly, type PlanContext, wasMember } from '../../planning/context.ts'
 import { lastControlPlanes } from './replacement.ts'
 
 /** Rejects a replacement of the last control planes that could not finish. */
@@ -54,6 +54,31 @@ export function checkReplacementOutage(context: PlanContext): readonly ProblemFi
       what: `the Kubernetes API of ${spec.name} is unreachable, so control plane "${former}" cannot be replaced`,
       where: former,
       remedy: `Bring the API back. If "${former}" is lost for good, run \`slipway backup restore ${spec.name}\`, or give the new machine the name "${former}" to get an empty cluster.`,
+      retry: 'later',
+    },
+  ]
+}
+
+/**
+ * The cluster still runs if only the control plane with the endpoint's address is lost, but no client can reach it. Every
+ * API server's certificate has that address, so lending it to another control plane brings all clients back at once.
+ */
+export function checkLostEndpoint(context: PlanContext): readonly ProblemFields[] {
+  const { facts, machines } = context
+  const { nodes = {}, made } = apiOutage(facts)?.lastSeen?.kubernetes ?? {}
+  const [name, node] = Object.entries(nodes).find(([, { address }]) => made?.endpoint?.startsWith(`${address}:`)) ?? []
+  const others = machines.filter((view) => view.machine.role === 'control-plane' && wasMember(context, view))
+  const [other] = others
+  if (name === undefined || node === undefined || other === undefined) return []
+  const isGone = !machines.some(({ machine }) => machine.name === name)
+  // A stopped control plane is started first.
+  if (!isGone || others.some(({ host }) => host.state !== 'present')) return []
+  return [
+    {
+      code: API_UNREACHABLE,
+      what: `the Kubernetes API is unreachable at ${made?.endpoint}, the address of "${name}", which is no longer in the spec`,
+      where: name,
+      remedy: `If "${name}" is off for good, lend its address to "${other.machine.name}" until the endpoint has moved: run \`ip address add ${node.address}/32 dev INTERFACE\` there, then plan again.`,
       retry: 'later',
     },
   ]

@@ -40,8 +40,9 @@ export function isReplaced(context: PlanContext, leaving: LeavingMachine): boole
 
 /** True if the cluster's clients still reach the API at this control plane's own address. */
 export function holdsEndpoint({ facts }: PlanContext, leaving: LeavingMachine): boolean {
-  const endpoint = ifPresent(observeCluster(facts))?.made?.endpoint
-  return isReadyControlPlane(leaving) && endpoint?.startsWith(`${leaving.node?.address}:`) === true
+  const { made, endpointsInUse = [] } = ifPresent(observeCluster(facts)) ?? {}
+  const isOwn = (endpoint: string | undefined): boolean => endpoint?.startsWith(`${leaving.node?.address}:`) === true
+  return isReadyControlPlane(leaving) && [made?.endpoint, ...endpointsInUse].some(isOwn)
 }
 
 /**

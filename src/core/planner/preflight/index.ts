@@ -10,7 +10,7 @@ import {
   mayBeInCluster,
   type PlanContext,
 } from '../../planning/context.ts'
-import { checkReplacementOutage } from '../control-planes/checks.ts'
+import { checkLostEndpoint, checkReplacementOutage } from '../control-planes/checks.ts'
 import { checkEndpointMove } from '../endpoint/check-move.ts'
 import { engineHosts } from '../gitops.ts'
 import { checkReusedAddresses } from '../removal.ts'
@@ -98,7 +98,7 @@ function checkControlPlane(context: PlanContext): readonly ProblemFields[] {
   const { facts, machines, firstControlPlane: first } = context
   if (first === undefined)
     return [{ code: 'plan.no-control-plane', what: 'the spec has no control plane', retry: 'never' }]
-  const outage = checkReplacementOutage(context)
+  const outage = [...checkReplacementOutage(context), ...checkLostEndpoint(context)]
   if (outage.length > 0) return outage
   if (apiResponds(facts) || isInThisCluster(ifPresent(first.host)) || isRepairOnly(context)) return []
   const others = machines.filter((view) => view !== first && view.machine.role === 'control-plane')

@@ -174,3 +174,26 @@ describe('a replacement of all control planes', () => {
     expect(codes(wanted, withHost(facts, 'cp-1', { datastore: 'sqlite' }))).toContain('plan.datastore-changed')
   })
 })
+
+describe('one of three control planes whose address is the old endpoint', () => {
+  const built = running(cluster([1, 2, 3].map(onHost)))
+  const facts = { ...built, kubernetes: { ...built.kubernetes!, made: { endpoint: '10.4.0.11:6443' } } }
+  const wanted = cluster([2, 3, 4].map(onHost))
+  const FINISH = 'finish-endpoint-move/home'
+
+  test('stays until the endpoint has moved, although the firewall is managed', () => {
+    const moving = { ...built, kubernetes: { ...built.kubernetes!, endpointsInUse: ['10.4.0.11:6443'] } }
+    for (const seen of [facts, moving]) {
+      const order = [FINISH, 'join-node/cp-4', 'demote-control-plane/cp-1', 'drain-node/cp-1']
+      expect(outOfOrder(planOf(wanted, seen), order)).toEqual([])
+    }
+  })
+
+  test('lends its address if it is lost, and then leaves first', () => {
+    expect(planCluster(wanted, blueprint(wanted), unreachable(facts)).problems).toMatchObject([
+      { code: 'plan.api-unreachable', remedy: expect.stringContaining('ip address add 10.4.0.11/32') },
+    ])
+    const plan = planOf(wanted, withNode(facts, 'cp-1', { ready: false }))
+    expect(outOfOrder(plan, ['remove-node/cp-1', FINISH, 'join-node/cp-4'])).toEqual([])
+  })
+})

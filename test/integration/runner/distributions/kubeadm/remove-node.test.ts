@@ -6,6 +6,7 @@ import type { Plan } from '../../../../../src/core/model/plan.ts'
 import type { PlannedStep, Step } from '../../../../../src/core/model/step.ts'
 import { claims } from '../../../../../runner/workflows/adopt.ts'
 import { gatherFacts } from '../../../../../runner/facts/gather.ts'
+import { targetOf } from '../../../../../runner/host/ssh-target.ts'
 import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
 import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'
 import { vm } from '../../../../unit/core/plan-spec.ts'
@@ -193,6 +194,22 @@ test('does not reset a host that now belongs to another cluster, even with a lef
   site.world.hosts.writeFile('w-1', '/var/lib/slipway/cluster', '')
   expect((await look(seen)).plan?.steps.filter(only('remove-node'))).toEqual([])
   expect(site.world.hosts.readFile('w-1', '/etc/kubernetes/kubelet.conf')).toBe(config)
+})
+
+test('removes a node without a reset if another host has its address', async () => {
+  await using site = await simulatedSite()
+  const plan = site.firstPlan()
+  expect(failures(await site.run(plan, joined))).toEqual([])
+  const [own, other] = ['w-1', 'cp-1'].map((name) =>
+    targetOf(
+      site.spec.machines.find((one) => one.name === name)!,
+      site.lan,
+    ),
+  )
+  const target = { ...own!, address: other!.address }
+  const step = planned({ kind: 'remove-node', cluster: 'home', node: 'w-1', role: 'worker', target }, 'remove-node/w-1')
+  expect((await site.run({ ...plan, steps: [step] })).done).toEqual(['remove-node/w-1 applied'])
+  expect(site.world.hosts.mutations('cp-1')).not.toContain('kubeadm reset')
 })
 
 test('removes a lost control plane through another one, but changes nothing if two are lost', async () => {
