@@ -9,6 +9,23 @@ import { apiVersionOf, kindOf } from './resource.ts'
 /** Time between the creation of a CustomResourceDefinition and its resources being served. */
 const ESTABLISHED_MS = 200
 
+/**
+ * The directory that local-path creates for a claim with a selected node. This scheduler selects none, so the claim must.
+ * @see rancher/local-path-provisioner, provisioner.go (provisionFor)
+ */
+function localPathSource(
+  { metadata: { namespace, name, annotations } }: KubeObject,
+  volume: string,
+): object | undefined {
+  const node = annotations?.['volume.kubernetes.io/selected-node']
+  if (node === undefined) return undefined
+  const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: [node] }]
+  return {
+    local: { path: `/var/lib/local-path/${volume}_${namespace}_${name}` },
+    nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+  }
+}
+
 /** Namespaces, custom resource definitions, volume claims, disruption budgets and the garbage collector. */
 export class Housekeeping {
   readonly #api: KubeApi
@@ -23,6 +40,7 @@ export class Housekeeping {
     controllers.add(() => this.#namespaces())
     controllers.add(() => this.#definitions())
     controllers.add(() => this.#claims())
+    controllers.add(() => this.#localVolumes())
     controllers.add(() => this.#budgets())
     controllers.add(() => this.#collectGarbage())
   }
@@ -154,8 +172,10 @@ export class Housekeeping {
       const volume = `pvc-${claim.metadata.uid}`
       const capacity = fields(claim, 'spec', 'resources', 'requests')
       const accessModes = list(claim, 'spec', 'accessModes')
+      const driver = text(found, 'provisioner') ?? ''
+      const local = driver.endsWith('/local-path') ? localPathSource(claim, volume) : undefined
       this.#api.create(this.#api.kind('v1', 'PersistentVolume'), undefined, {
-        metadata: { name: volume },
+        metadata: { name: volume, ...(local && { annotations: { 'pv.kubernetes.io/provisioned-by': driver } }) },
         spec: {
           accessModes,
           capacity,
@@ -166,7 +186,7 @@ export class Housekeeping {
             namespace: claim.metadata.namespace,
             uid: claim.metadata.uid,
           },
-          csi: { driver: text(found, 'provisioner') ?? '', volumeHandle: volume },
+          ...(local ?? { csi: { driver, volumeHandle: volume } }),
           persistentVolumeReclaimPolicy: text(found, 'reclaimPolicy') ?? 'Delete',
           storageClassName: found.metadata.name,
           volumeMode: 'Filesystem',
@@ -177,6 +197,17 @@ export class Housekeeping {
         put(draft, ['spec', 'storageClassName'], found.metadata.name)
         draft['status'] = { phase: 'Bound', accessModes, capacity }
       })
+    }
+  }
+
+  /** A local volume is Bound if the claim of its `claimRef` exists, also after it was created again. */
+  #localVolumes(): void {
+    const kind = this.#api.kind('v1', 'PersistentVolume')
+    const claims = this.#api.store.list(this.#api.kind('v1', 'PersistentVolumeClaim'))
+    for (const volume of this.#api.store.list(kind)) {
+      const isBound = claims.some(({ metadata }) => metadata.uid === text(volume, 'spec', 'claimRef', 'uid'))
+      if (isBound && at(volume, 'spec', 'local') !== undefined)
+        this.#api.mutate(kind, volume, (draft) => put(draft, ['status', 'phase'], 'Bound'))
     }
   }
 

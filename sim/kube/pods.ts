@@ -54,7 +54,7 @@ export class Pods {
     const pods = this.#api.store.list(kind)
     const load = (node: KubeObject) =>
       pods.filter((other) => text(other, 'spec', 'nodeName') === node.metadata.name).length
-    const refusals = nodes.map((node) => unschedulableReason(pod, node))
+    const refusals = nodes.map((node) => unschedulableReason(pod, node) ?? this.#volumeConflict(pod, node))
     const fits = nodes.filter((_, index) => refusals[index] === undefined).sort((a, b) => load(a) - load(b))
     const [best] = fits
     if (best === undefined || waiting !== undefined) {
@@ -84,6 +84,21 @@ export class Pods {
       if (text(claim, 'status', 'phase') !== 'Bound') return 'pod has unbound immediate PersistentVolumeClaims'
     }
     return undefined
+  }
+
+  #volumeConflict(pod: KubeObject, node: KubeObject): string | undefined {
+    const { store } = this.#api
+    const conflicts = list(pod, 'spec', 'volumes').some((one) => {
+      const name = text(one, 'persistentVolumeClaim', 'claimName')
+      const claim = name && store.get(this.#api.kind('v1', 'PersistentVolumeClaim'), pod.metadata.namespace, name)
+      const bound = text(claim, 'spec', 'volumeName')
+      if (bound === undefined) return false
+      const volume = store.get(this.#api.kind('v1', 'PersistentVolume'), undefined, bound)
+      const terms = list(volume, 'spec', 'nodeAffinity', 'required', 'nodeSelectorTerms')
+      const labels = strings(node, 'metadata', 'labels')
+      return volume === undefined || (terms.length > 0 && !terms.some((term) => termMatches(term, node, labels)))
+    })
+    return conflicts ? "node(s) didn't match PersistentVolume's node affinity" : undefined
   }
 
   #run(pod: KubeObject, nodeName: string): void {

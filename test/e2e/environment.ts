@@ -208,6 +208,8 @@ export interface E2eOptions {
   readonly previews?: RunnerConfig['previews']
   /** A real helm in place of the simulated one. */
   readonly helm?: string
+  /** Changes how the runner reaches the LAN. By default it has no workload gate, and remembers no earlier facts. */
+  readonly lan?: (access: LanAccess<ClusterLan>) => LanAccess<ClusterLan>
 }
 
 /**
@@ -281,6 +283,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
     allow: allowed = {},
     previews,
     helm,
+    lan: adaptLan = (access) => access,
   }: E2eOptions,
   start: (...args: Parameters<StartApp>) => Promise<App>,
 ): Promise<Site<App, Driver>> {
@@ -486,7 +489,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
       const ended = (async () => {
         const config = readRunnerConfig(runnerYaml)
         const client = await appClient(identity, keys.read(SIGNING_KEY_FILE)!, systemClock)
-        const lan: LanAccess<ClusterLan> = {
+        const lan = adaptLan({
           open: (input) => openLan(config, keys, input, clockOfRunner),
           gather: (spec, lan, onRefusal) => gatherFacts(spec, lan, undefined, onRefusal),
           health: readHealth,
@@ -495,7 +498,7 @@ export async function siteOnForge<App extends StartedApp, Driver extends ForgeDr
           newestBackup: (repository, cluster) => fileBackups(keys, repository, cluster).list()[0]?.takenAt,
           backUp: async (lan, _tell, signal) => void (await backupCluster(requireMachines(lan), 'by schedule', signal)),
           notes: resultNotes,
-        }
+        })
         await runnerLoop(
           {
             identity,

@@ -20,8 +20,8 @@ export async function assertNoVolumeLeftBehind(kube: KubeApi, spec: ClusterSpec,
     code: 'volume.left-behind',
     what: `${name} was not removed, because it holds volumes that the plan did not move: ${listNames(left.map(labelOf))}`,
     where: name,
-    remedy: 'A new plan moves them.',
-    next: 'plan-and-apply',
+    remedy: 'Its data is untouched, and the next plan moves it.',
+    next: 'apply',
     retry: 'later',
   })
 }

@@ -1,7 +1,7 @@
 # Prints the file system of each directory and the used size of each volume, in KiB. Read-only.
 # Parameters: DIRECTORIES and VOLUMES (one path per line), VOLUME_SECONDS and TOTAL_SECONDS (time limits for `du`).
 
-export LC_ALL=C
+export LC_ALL=C DU_BLOCK_SIZE=1024 BLOCKSIZE=1024
 while IFS= read -r path; do
   directory=$path
   # The provisioner creates its directory with the first volume.
@@ -13,7 +13,7 @@ done <<< "$DIRECTORIES"
 while IFS= read -r path; do
   if [ -z "$path" ] || [ "$SECONDS" -ge "$TOTAL_SECONDS" ]; then continue; fi
   # `du` also fails if a file disappears while it reads, but it prints a total only if it got to the end.
-  read -r used _ <<< "$(timeout "$VOLUME_SECONDS" du -s -k "$path/" 2>/dev/null)"
+  read -r used _ <<< "$(timeout "$VOLUME_SECONDS" du -s "$path/" 2>/dev/null)"
   printf 'volume\t%s\t%s\n' "$path" "$used"
 done <<< "$VOLUMES"
 echo inspected

@@ -99,7 +99,9 @@ function withRedactedHealth(facts: Facts): Facts {
 
 function contentDigest(facts: Facts): string {
   // A plan is shown again once a volume has been measured, but not whenever its size changes.
-  const measured = Object.values(facts.volumeUsage ?? {}).map(({ volumes }) => Object.keys(volumes))
+  const measured = Object.values(facts.volumeUsage ?? {}).map(({ volumes }) =>
+    Object.keys(volumes).filter((name) => volumes[name] !== null),
+  )
   return digest({ ...facts, takenAt: '', capacity: {}, health: {}, volumeUsage: measured })
 }
 

@@ -28,7 +28,7 @@ export function afterMoves(
   quote: (name: string) => string,
 ): string {
   const nodes = new Set(moves.filter(({ from }) => kind === 'machine' && from === name).map(({ to }) => quote(to)))
-  return nodes.size === 0 ? '' : `, after the volumes below are running on ${listNames([...nodes])}`
+  return nodes.size === 0 ? '' : ` after the volumes below are running on ${listNames([...nodes])}`
 }
 
 /** A pod starts again only when all of its volumes have moved. */

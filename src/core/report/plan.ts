@@ -297,11 +297,13 @@ const OMITTED: Readonly<Record<Exclude<Depth, 'everything'>, string>> = {
 
 /** Destructive changes are listed first. */
 function destroys(plan: PlanView): readonly string[] {
-  return plan.destroys.map((loss) =>
-    loss.kind === 'retention'
-      ? `**Weakens volume retention: ${plainText(loss.detail)}. Volumes that are already released keep their expiry.**`
-      : `**Destroys ${inlineCode(loss.name)}: ${plainText(describeLoss(loss))}${afterMoves(loss, plan, inlineCode)}. Its ${afterMoves(loss, plan, inlineCode) === '' ? '' : 'other '}data is permanently lost.**`,
-  )
+  return plan.destroys.map((loss) => {
+    if (loss.kind === 'retention')
+      return `**Weakens volume retention: ${plainText(loss.detail)}. Volumes that are already released keep their expiry.**`
+    const when = afterMoves(loss, plan, inlineCode)
+    const data = when === '' ? 'data' : 'other data'
+    return `**Destroys ${inlineCode(loss.name)}${when}: ${plainText(describeLoss(loss))}. Its ${data} is permanently lost.**`
+  })
 }
 
 /** In characters. A note may list every mirror of an air-gapped site. */

@@ -11,7 +11,7 @@ export function terminalPlan(plan: PlanView, options: { readonly steps: boolean 
   for (const loss of plan.destroys)
     lines.push(
       '',
-      `  ! ${loss.kind === 'retention' ? 'weakens volume retention' : `destroys ${visible(loss.name)}`}: ${visible(describeLoss(loss))}${afterMoves(loss, plan, visible)}`,
+      `  ! ${loss.kind === 'retention' ? 'weakens volume retention' : `destroys ${visible(loss.name)}${afterMoves(loss, plan, visible)}`}: ${visible(describeLoss(loss))}`,
     )
   const { moves = [] } = plan
   if (moves.length > 0) lines.push('', ...columns([MOVE_COLUMNS, ...moveRows(moves, visible)]))
