@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { missingBundle } from '../../../src/app/repository/bundle-pull-request.ts'
 import { syncDefaultBranch } from '../../../src/app/sync/sync-default-branch.ts'
 import { deriveCluster } from '../../../src/app/repository/derive-cluster.ts'
@@ -196,4 +196,20 @@ test('renaming the default branch does not restart a cancelled job', async () =>
   h.forge.merge((await h.forge.openPullRequests(h.forge.repo))[0]!.number)
   await look(h)
   expect(await jobOf(h)).toMatchObject({ state: 'cancelled' })
+})
+
+test('a raised default comes in a pull request that names the version, the reason and what restarts', async () => {
+  const h = await harness()
+  const withLonghorn = (settings: string): string =>
+    `${homeSpec()}  components: { longhorn: { replicas: 1, ${settings} } }\n`
+  await h.hint({ kind: 'branch-pushed', branch: 'main', commit: h.forge.head('main') })
+  const pinned = h.forge.push('earlier', { [SPEC]: withLonghorn('version: 1.12.1') })
+  const { bundle = [] } = await deriveCluster(h.app, h.forge.info, pinned, 'home', undefined)
+  const created = vi.spyOn(h.forge, 'createPullRequest')
+  const commit = h.forge.push('main', { ...Object.fromEntries(bundle), [SPEC]: withLonghorn('') })
+  await h.hint({ kind: 'branch-pushed', branch: 'main', commit })
+  expect(h.forge.head('main')).toBe(commit)
+  expect(created.mock.calls.map(([, { body }]) => body)).toEqual([
+    expect.stringMatching(/from 1\.12\.1 to 1\.12\.2, because 1\.12\.1 can lose acknowledged writes.*That restarts/),
+  ])
 })
