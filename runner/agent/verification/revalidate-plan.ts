@@ -4,6 +4,7 @@ import type { Facts } from '../../../src/core/model/facts.ts'
 import { ADDRESSES_RESOLVED, PLANNED_WHILE_UNREACHABLE, VERSIONS_CHANGED } from '../../../src/core/model/job.ts'
 import { API_UNREACHABLE, type Plan } from '../../../src/core/model/plan.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
+import { formerEndpoints } from '../../../src/core/planning/endpoint-move.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { RunnerConfig } from '../../config.ts'
 import type { AcceptedJob } from './accept-job.ts'
@@ -14,7 +15,7 @@ import { secondCluster } from './second-cluster.ts'
 import { stillNeeded } from './still-needed.ts'
 import { checkHostNames, withHostAddresses } from '../../../src/core/planner/hosts/names.ts'
 import { detachedProblem } from '../../../src/core/model/detached.ts'
-import { apiOutage, observeCluster } from '../../../src/core/model/facts/observations.ts'
+import { apiOutage, apiResponds, observeCluster } from '../../../src/core/model/facts/observations.ts'
 import { hasHostReturned } from '../../../src/core/model/facts/unreachable-hosts.ts'
 
 /**
@@ -57,7 +58,11 @@ export function revalidatePlan(
   if (fresh.plan === undefined) return { plan, notes: [] }
   const [denied] = policyProblems(fresh.plan, observed, undefined, config)
   if (denied !== undefined) return { refusal: denied }
-  return { plan: stillNeeded(plan, fresh.plan), notes: [...(fresh.plan.notes ?? []), ...mirrorWarnings(spec, config)] }
+  const isMoved = spec.imported === undefined && apiResponds(observed) && formerEndpoints(spec, observed).length === 0
+  return {
+    plan: stillNeeded(plan, fresh.plan, isMoved),
+    notes: [...(fresh.plan.notes ?? []), ...mirrorWarnings(spec, config)],
+  }
 }
 
 /**

@@ -5,23 +5,23 @@ import { hasRole, type PlannedStep } from '../../../src/core/model/step.ts'
  * Drops the removals that a plan from fresh facts no longer contains, such as a node whose VM seemed to be gone and is
  * back. A removal's check only tests whether the thing still exists, not whether it should be removed. All other steps
  * detect by themselves that they are done.
+ * @param isEndpointMoved - The cluster uses only the spec's endpoint. The steps of a move are then dropped too: they would
+ *   start it again, on nodes that may have left since.
  */
-export function stillNeeded(reviewed: Plan, now: Plan): Plan {
+export function stillNeeded(reviewed: Plan, now: Plan, isEndpointMoved = false): Plan {
   const needed = new Set([...now.steps, ...unconfirmedDrains(reviewed, now)].map(({ id }) => id))
-  const gone = new Map(
-    reviewed.steps
-      .filter(({ id, step }) => hasRole(step.kind, 'drain', 'remove', 'destroy') && !needed.has(id))
-      .map(({ id, after }) => [id, after]),
-  )
-  if (gone.size === 0) return reviewed
+  const kinds = reviewed.steps.map(({ step }) => step.kind)
+  const lastOfMove = isEndpointMoved ? kinds.indexOf('finish-endpoint-move') : -1
   // A step that depended on a dropped step inherits its dependencies.
-  const waits = (ids: readonly string[]): readonly string[] =>
-    ids.flatMap((id) => (gone.has(id) ? waits(gone.get(id) ?? []) : [id]))
+  const gone = new Map<string, readonly string[]>()
+  const waits = (ids: readonly string[]): readonly string[] => [...new Set(ids.flatMap((id) => gone.get(id) ?? [id]))]
+  for (const [index, { id, step, after }] of reviewed.steps.entries())
+    if (!needed.has(id) && (index <= lastOfMove || hasRole(step.kind, 'drain', 'remove', 'destroy')))
+      gone.set(id, waits(after))
+  if (gone.size === 0) return reviewed
   return {
     ...reviewed,
-    steps: reviewed.steps
-      .filter(({ id }) => !gone.has(id))
-      .map((step) => ({ ...step, after: [...new Set(waits(step.after))] })),
+    steps: reviewed.steps.filter(({ id }) => !gone.has(id)).map((step) => ({ ...step, after: waits(step.after) })),
   }
 }
 

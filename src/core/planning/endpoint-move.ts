@@ -1,12 +1,12 @@
 import { byCodeUnit } from '../base/order.ts'
 import { ifPresent } from '../base/observed.ts'
-import { observeCluster, observeHost } from '../model/facts/observations.ts'
+import { observeCluster, observeHost, type PlanFacts } from '../model/facts/observations.ts'
 import { isInThisCluster } from '../model/membership.ts'
 import { ownerMark } from '../model/owner-mark.ts'
 import { kindsWithRole } from '../model/step.ts'
 import { type ClusterEndpoint, formatEndpoint } from '../model/steps/endpoint.ts'
 import type { SshTarget } from '../model/steps/host.ts'
-import type { Role } from '../spec/cluster-spec.ts'
+import type { BuiltSpec, Role } from '../spec/cluster-spec.ts'
 import { isMember, type MachineView, type PlanContext } from './context.ts'
 import type { PlanDraft } from './draft.ts'
 
@@ -30,17 +30,22 @@ export interface MovingNode {
   readonly mark: string
 }
 
+/** The endpoints besides the spec's that clients may use, as `host:port`. Empty if the API cannot be read. */
+export function formerEndpoints(spec: BuiltSpec, facts: PlanFacts): readonly string[] {
+  const cluster = ifPresent(observeCluster(facts))
+  const inUse = new Set([cluster?.made?.endpoint ?? [], cluster?.endpointsInUse ?? []].flat())
+  return [...inUse].filter((endpoint) => endpoint !== formatEndpoint(spec.endpoint))
+}
+
 /**
  * Returns `undefined` if all clients use the spec's endpoint, or if the API cannot be read.
  * @param draft - The steps that precede the move. They may remove nodes or join them.
  */
 export function endpointMove(context: PlanContext, draft?: PlanDraft): EndpointMove | undefined {
   const { spec, facts, machines, leaving, firstControlPlane: first } = context
-  const cluster = ifPresent(observeCluster(facts))
-  const to = { host: spec.endpoint.host, port: spec.endpoint.port }
-  const inUse = new Set([cluster?.made?.endpoint ?? [], cluster?.endpointsInUse ?? []].flat())
-  const from = [...inUse].filter((endpoint) => endpoint !== formatEndpoint(to))
+  const from = formerEndpoints(spec, facts)
   if (from.length === 0) return undefined
+  const to = { host: spec.endpoint.host, port: spec.endpoint.port }
   const isJoined = first !== undefined && isMember(first) && ifPresent(first.host)?.joining !== true
   const successor = spec.endpoint.keptBy === 'control-plane' && !isJoined ? first : undefined
   const isPlanned = (name: string, role: 'join' | 'remove'): boolean =>
