@@ -91,10 +91,10 @@ export function factsAfter(step: Step, facts: Facts): Facts {
         ),
       }))
     case 'finish-endpoint-move':
-      return withKubernetes(facts, ({ endpointsInUse: _, ...kubernetes }) => ({
-        ...kubernetes,
-        made: { ...kubernetes.made, endpoint: formatEndpoint(step.endpoint) },
-      }))
+      return withKubernetes(facts, (kubernetes) => {
+        const { endpointsInUse: _, ...moved } = kubernetes
+        return { ...moved, made: { ...moved.made, endpoint: formatEndpoint(step.endpoint) } }
+      })
     case 'await-host':
       return withHost(facts, step.target.machine, (host) => ({ kubeadm: 'none', ...host, reachable: true }))
     case 'prepare-host':

@@ -1,4 +1,4 @@
-import { formatEndpoint } from '../../model/steps/endpoint.ts'
+import { formatEndpoint, parseEndpoint } from '../../model/steps/endpoint.ts'
 import type { BuiltSpec, Kubeadm } from '../../spec/cluster-spec.ts'
 import type { EndpointRules } from '../distribution.ts'
 import { planKubeVipDuringMove } from './plan-kube-vip.ts'
@@ -22,20 +22,24 @@ export const kubeadmEndpoint: EndpointRules<Kubeadm> = {
         })
     planKubeVipDuringMove(context, draft, move)
   },
-  planClients({ spec }, draft, { to: endpoint, nodes }) {
+  planClients({ spec }, draft, { from, to: endpoint, nodes }) {
     const to = formatEndpoint(endpoint)
-    for (const { name, role, target, mark } of nodes)
+    for (const { name, role, target, mark } of nodes) {
+      // A control plane's kubelet stays with its own API server.
+      const restarts = role === 'worker' || from.some((one) => parseEndpoint(one).host !== target.address)
+      const kubelet = restarts ? '; the kubelet restarts if it used the old endpoint' : ''
       draft.add({
         id: `switch-endpoint/${name}`,
         step: { kind: 'switch-endpoint', target, mark, cluster: spec.name, role, endpoint },
         after: draft.ids('switch-endpoint').slice(-1),
         machine: name,
-        impact: 'restart',
+        impact: restarts ? 'restart' : 'live',
         summary:
           role === 'worker'
             ? `the kubelet restarts to use ${to}; pods keep running`
-            : `the admin kubeconfigs use ${to}; the kubelet restarts only if it used the old endpoint`,
+            : `admin.conf uses ${to}${kubelet}`,
       })
+    }
     draft.add({
       id: `store-endpoint/${spec.name}`,
       step: {

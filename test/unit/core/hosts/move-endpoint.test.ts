@@ -1,12 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { stillNeeded } from '../../../../runner/agent/verification/still-needed.ts'
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
+import { digest } from '../../../../src/core/base/canonical.ts'
 import { type Facts, type HostFacts, noFacts } from '../../../../src/core/model/facts.ts'
 import type { Plan } from '../../../../src/core/model/plan.ts'
 import type { RunnerPolicy } from '../../../../src/core/model/runner-policy.ts'
 import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
 import { planDenials } from '../../../../src/core/policy/runner-denials.ts'
 import type { BuiltSpec, Endpoint, Machine } from '../../../../src/core/spec/cluster-spec.ts'
+import { parsed } from '../../runner/vm-site.ts'
 import { applied, homeSpec, host, planOf, vm } from '../plan-spec.ts'
 
 const plane = (n: number): Machine => host(`cp-${n}`, { role: 'control-plane', address: `10.4.0.1${n}` })
@@ -17,6 +19,7 @@ const at = (address: string, keptBy: Endpoint['keptBy']): Endpoint => ({
   keptBy,
   certSANs: [],
 })
+const HOST_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'
 const OWN = at('10.4.0.11', 'control-plane')
 const VIP = at('10.4.0.10', 'kube-vip')
 const MANAGED = { kubernetes: { ...homeSpec().kubernetes, firewall: 'managed' } as BuiltSpec['kubernetes'] }
@@ -93,12 +96,12 @@ describe('from the address of the only control plane', () => {
   test('starts kube-vip on a control plane that leaves, and moves a worker that leaves after it', () => {
     const plan = planOf(cluster(VIP, [plane(2), host('w-2', { address: '10.4.0.22' })], MANAGED), facts)
     expectSequence(plan, 'update-kube-vip/cp-1/move', 'switch-endpoint/w-1', 'join-node/cp-2', 'remove-node/cp-1')
+    expect(stepOf(plan, 'finish-endpoint-move/home')).toMatchObject({ nodes: ['cp-1', 'w-1'] })
   })
 
   test('leaves out a worker that is removed first', () => {
-    const spec = cluster(VIP, [plane(1)], MANAGED)
     const withTwo = running(cluster(OWN, [plane(1), W_1, host('w-2', { address: '10.4.0.22' })], MANAGED))
-    const plan = planOf({ ...spec, machines: [plane(1), W_1] }, withTwo)
+    const plan = planOf(cluster(VIP, undefined, MANAGED), withTwo)
     expect(stepOf(plan, 'finish-endpoint-move/home')).toMatchObject({ nodes: ['cp-1', 'w-1'] })
   })
 
@@ -139,6 +142,27 @@ test('announces both virtual IPs until the move is verified', () => {
   expect(claiming).toEqual(['update-kube-vip/cp-1/move'])
 })
 
+// The engine applies a merged bundle at once, before the runner has served a new address.
+test.each(['flannel', 'cilium', 'calico'])('no component of the GitOps engine names the endpoint with %s', (cni) => {
+  const componentsAt = (address: string) =>
+    blueprint(
+      parsed(`apiVersion: slipway.dev/v1alpha1
+kind: Cluster
+metadata: { name: home }
+spec:
+  kubernetes: { distribution: kubeadm, version: 1.36.3 }
+  endpoint: { address: ${address}, managedBy: external }
+  network: { cni: { kind: ${cni} } }
+  gitops: { engine: flux }
+  machines:
+    - { name: cp-1, role: control-plane, host: 10.4.0.11, user: admin, hostKey: ${HOST_KEY} }
+`),
+    ).components
+  const before = componentsAt('10.4.0.10').map((component) => digest(component))
+  const changed = componentsAt('10.4.0.20').filter((component) => !before.includes(digest(component)))
+  expect(changed.map(({ name, owner }) => [name, owner])).toEqual(cni === 'calico' ? [] : [[cni, 'runner']])
+})
+
 describe('a node that does not accept SSH', () => {
   test.each([false, true])('fails the plan (optional: %s)', (optional) => {
     const machines = [plane(1), { ...W_1, optional }]
@@ -158,5 +182,6 @@ describe('a node that does not accept SSH', () => {
     const stopped = { ...seen.machines['w-1']!, vm: { ...seen.machines['w-1']!.vm!, running: false } }
     const plan = planOf(cluster(VIP, machines), { ...seen, machines: { ...seen.machines, 'w-1': stopped } })
     expectSequence(plan, 'start-vm/w-1', 'await-host/w-1', 'await-endpoint/home')
+    expect(ids(plan)).toContain('switch-endpoint/w-1')
   })
 })

@@ -1,6 +1,7 @@
 # Sets `outdated` to the names of the kubeconfigs that have another server than SERVER. A control plane's kubelet may use
 # its own API server, as its controller manager and scheduler always do. `restart_marker` exists from before kubelet.conf
 # changes until the kubelet has restarted. Parameters: SERVER, OWN_SERVER (empty on a worker).
+# shellcheck disable=SC2034 # The scripts that include this one read the variables.
 
 restart_marker=/var/lib/slipway/switching-endpoint
 outdated=

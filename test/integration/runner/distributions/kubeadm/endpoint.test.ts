@@ -1,7 +1,17 @@
 import { expect, test } from 'vitest'
+import { openBackup } from '../../../../../runner/backup/archive.ts'
+import { takeBackup } from '../../../../../runner/backup/take-backup.ts'
 import { readKubeconfig } from '../../../../../runner/clients/kubeconfig.ts'
-import type { PlannedStep } from '../../../../../src/core/model/step.ts'
+import { restoreControlPlane } from '../../../../../runner/distributions/kubeadm/restore.ts'
+import { fileStream } from '../../../../../runner/state/backup-directory.ts'
+import type { BackupRecord } from '../../../../../runner/state/backup-record.ts'
+import { blueprint } from '../../../../../src/blueprint/blueprint.ts'
+import { noFacts } from '../../../../../src/core/model/facts.ts'
+import type { PlannedStep, Step } from '../../../../../src/core/model/step.ts'
+import { planCluster } from '../../../../../src/core/planner/plan-cluster.ts'
+import { newAgeKey } from '../../../../../src/secrets/age.ts'
 import { kindsCoveredBy } from '../../../../e2e/step-coverage.ts'
+import { wideTest } from '../../../../support/breadth.ts'
 import { CP_1, impatient, only, simulatedSite, type Site, W_1 } from '../../../../unit/runner/simulated-site.ts'
 
 const FLANNEL = '{ kind: flannel }'
@@ -42,7 +52,7 @@ async function servers({ world, keys }: Site) {
     .flatMap((name) => ['admin', 'super-admin', ...(name === 'cp-1' ? [] : ['kubelet'])].map((file) => [name, file]))
     .map(([name, file]) => world.hosts.readFile(name!, `/etc/kubernetes/${file}.conf`) ?? '')
   const text = [stdout, ...files, keys.kubeconfig()].join('\n')
-  const urls = [...text.matchAll(/(?:server: https:\/\/|controlPlaneEndpoint: "?)([\w.:-]+)/g)].map(([, url]) => url)
+  const urls = [...text.matchAll(/(?:server: https:\/\/|controlPlaneEndpoint: "?)([\w.:-]+)/g)].map(([, url]) => url!)
   const cni = /"KUBERNETES_SERVICE_HOST",\s*"value": "(.*?)".*?"value": "(\d+)"/s.exec(stdout)
   return [...new Set([...urls, ...(cni === null ? [] : [`${cni[1]}:${cni[2]}`])])].toSorted()
 }
@@ -50,7 +60,7 @@ async function servers({ world, keys }: Site) {
 const shared = ({ world }: Site) =>
   world.kube.clusters[0]!.endpoints().filter((endpoint) => !/^10\.4\.0\.1[123]:/.test(endpoint))
 
-test('takes one control plane to three behind kube-vip, then to another address and back halfway', async () => {
+test('takes one control plane to three behind kube-vip', async () => {
   await using site = await simulatedSite({
     machines: [CP_1, CP_2, CP_3, W_1],
     cni: FLANNEL,
@@ -86,6 +96,16 @@ test('takes one control plane to three behind kube-vip, then to another address 
     spec: { template: { metadata: { annotations: { 'slipway.dev/endpoint': 'https://10.4.0.10:6443' } } } },
   })
   expect(await remaining(site, first)).toEqual([])
+})
+
+wideTest('moves kube-vip to another address, also after a revert halfway', async () => {
+  await using site = await simulatedSite({
+    machines: [CP_1, CP_2, CP_3, W_1],
+    cni: FLANNEL,
+    endpoint: '{ address: 10.4.0.10 }',
+  })
+  const first = withEndpoint('{ address: 10.4.0.10 }')
+  expect((await apply(site, first)).failures).toEqual([])
 
   const second = withEndpoint('{ address: 10.4.0.20 }')
   const half = ({ id, step }: PlannedStep): boolean =>
@@ -116,6 +136,9 @@ test('moves no client to an endpoint that does not work, and leaves one that is 
   const taken = await apply(site, withEndpoint('{ address: 10.4.0.10 }'))
   expect(taken).toMatchObject({ failures: [{ code: 'host.address-in-use' }], applied: [] })
   expect(await remaining(site, own)).toEqual([])
+  // A run that resumes after its first step checks again.
+  const later = await apply(site, withEndpoint('{ address: 10.4.0.10 }'), only('update-kube-vip'))
+  expect(later).toMatchObject({ failures: [{ code: 'host.address-in-use' }], applied: [] })
 
   const named = withEndpoint('{ address: k8s.home.example, port: 8443, managedBy: external }')
   const faultOf = async () => (await apply(site, named, undefined, false)).failures
@@ -136,25 +159,42 @@ test('moves no client to an endpoint that does not work, and leaves one that is 
   expect((await apply(site, named)).failures).toEqual([])
   expect(await servers(site)).toEqual(['k8s.home.example:8443'])
   expect(await remaining(site, named)).toEqual([])
+  const info = await cluster.kubectl(['-n', 'kube-public', 'get', 'configmap', 'cluster-info', '-o', 'json'], '')
+  expect(info.stdout).not.toContain('jws-kubeconfig-')
 
   cluster.loadBalancer('10.4.0.30:8443', 'down')
   expect((await apply(site, withEndpoint('{ address: 10.4.0.9 }'))).failures).toEqual([])
   expect(await servers(site)).toEqual(['10.4.0.9:6443'])
+
+  // The name would stop working when kube-vip is removed.
+  await hosts.runAsRoot('cp-1', 'echo 10.4.0.9 vip.home.example >> /etc/hosts')
+  const alias = withEndpoint('{ address: vip.home.example, managedBy: external }')
+  expect((await apply(site, alias, undefined, false)).failures).toMatchObject(fault(/resolves to 10.4.0.9 on cp-1/))
 })
 
-test('moves the clients in a datastore that was restored from before the move', async () => {
+test('restores a backup from before or after the move with the current spec', async () => {
   await using site = await simulatedSite({ machines: [CP_1] })
-  expect((await apply(site, withEndpoint())).failures).toEqual([])
-  const cluster = site.world.kube.clusters[0]!
-  const before = cluster.saveEtcd()
+  const { identity, recipient } = await newAgeKey()
   const moved = withEndpoint('{ address: 10.4.0.10 }')
-  expect((await apply(site, moved)).applied).toContain('apply-component/cilium')
-  const after = cluster.saveEtcd()
+  const { hands } = site.changed(moved)
+  const { steps } = planCluster(hands.spec, blueprint(hands.spec), noFacts('home')).plan!
+  const init = steps.find(only('init-control-plane'))!.step as Step<'init-control-plane'>
+  const backUp = (reason: string) => takeBackup(site.lan, { ...init, recipients: [recipient], keep: 5, reason })
+  const restore = (record: BackupRecord) =>
+    openBackup(fileStream(site.lan.backups.path(record)), [identity], (contents, snapshot) => {
+      const { signal } = new AbortController()
+      return restoreControlPlane(hands, { step: init, contents, snapshot, over: true, progress: () => {}, signal })
+    })
 
-  cluster.loadEtcd(before)
-  const { failures, applied } = await apply(site, moved, (step) => !only('await-cluster')(step))
+  expect((await apply(site, withEndpoint())).failures).toEqual([])
+  const before = await backUp('before the move')
+  expect((await apply(site, moved)).applied).toContain('apply-component/cilium')
+  const after = await backUp('after the move')
+
+  await restore(before)
+  const { failures, applied } = await apply(site, moved)
   expect(failures).toEqual([])
-  expect(applied).toEqual([
+  expect(applied.filter((id) => !id.startsWith('await-'))).toEqual([
     'begin-endpoint-move/home',
     'store-endpoint/home',
     'apply-component/cilium',
@@ -162,6 +202,19 @@ test('moves the clients in a datastore that was restored from before the move', 
   ])
   expect(await servers(site)).toEqual(['10.4.0.10:6443'])
 
-  cluster.loadEtcd(after)
+  await restore(after)
   expect(await remaining(site, moved)).toEqual([])
+})
+
+wideTest('leaves Calico as it is', async () => {
+  await using site = await simulatedSite({ cni: '{ kind: calico }' })
+  const mirrored =
+    (endpoint?: string): Edit =>
+    (text) =>
+      withEndpoint(endpoint)(text).replaceAll('helm.cilium.io', 'docs.tigera.io')
+  expect((await apply(site, mirrored())).failures).toEqual([])
+  const { failures, plan } = await apply(site, mirrored('{ address: 10.4.0.10 }'))
+  expect(failures).toEqual([])
+  expect(plan.steps.filter(only('apply-component'))).toEqual([])
+  expect(await servers(site)).toEqual(['10.4.0.10:6443'])
 })
