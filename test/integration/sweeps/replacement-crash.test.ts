@@ -14,17 +14,17 @@ const withSuccessor = (text: string): string =>
   text.replace('name: cp-1', 'name: cp-2').replace('id: 401, address: 10.4.0.11', 'id: 403, address: 10.4.0.13')
 
 const CASES = [
-  ['crash', 'from its own address to kube-vip', undefined, KUBE_VIP],
-  ['lost response', "from its own address to its successor's", undefined, undefined],
-  ['crash', "from its own address to its successor's", undefined, undefined],
-  ['crash', 'behind kube-vip', KUBE_VIP, KUBE_VIP],
-  ['lost response', 'behind kube-vip', KUBE_VIP, KUBE_VIP],
+  ['crash', 'from its own address to kube-vip', 'kubeadm', undefined, KUBE_VIP],
+  ['crash', 'behind kube-vip', 'kubeadm', KUBE_VIP, KUBE_VIP],
+  ['lost response', 'behind kube-vip', 'kubeadm', KUBE_VIP, KUBE_VIP],
+  ['lost response', "from its own address to its successor's", 'kubeadm', undefined, undefined],
+  ['lost response', 'behind kube-vip', 'k3s', KUBE_VIP, KUBE_VIP],
 ] as const
 
 test.each(selectCases(CASES, 1))(
-  'replaces the only control plane after each %s, %s',
-  async (fault, _, before, after) => {
-    await using site = await sweepEnvironment({ edit: withEndpoint(before) })
+  'replaces the only control plane after each %s, %s, with %s',
+  async (fault, _, distribution, before, after) => {
+    await using site = await sweepEnvironment({ distribution, edit: withEndpoint(before) })
     await site.finish()
     await site.change((text) => withSuccessor(withEndpoint(after)(text)))
     const cluster = site.world.kube.clusters[0]!
