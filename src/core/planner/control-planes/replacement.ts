@@ -22,7 +22,7 @@ function hasFullyJoined(view: MachineView): boolean {
   return isMember(view) && ifPresent(view.host)?.joining !== true
 }
 
-export function isReadyControlPlane({ node }: LeavingMachine): boolean {
+function isReadyControlPlane({ node }: LeavingMachine): boolean {
   return node?.role === 'control-plane' && node.ready
 }
 
