@@ -24,14 +24,8 @@ export async function leaveK3sEtcd(name: string, lan: Lan, context: ActionContex
       remedy: 'Add another server first, or set `lifecycle: destroy`.',
       retry: 'never',
     })
-  const kube = await lan.kube()
-  const ref = { apiVersion: 'v1', kind: 'Node', name }
   await waitFor(lan.clock, { ...context, withinMs: REMOVED_WITHIN_MS }, async () => {
-    const annotations = (await kube.get(ref))?.metadata.annotations
-    // K3s also removes the member when the Node is deleted.
-    if (annotations === undefined || (annotations[REMOVED] ?? '') !== '') return undefined
-    if (annotations[K3S_REMOVE_MEMBER_ANNOTATION] !== 'true')
-      await kube.patch(ref, { metadata: { annotations: { [K3S_REMOVE_MEMBER_ANNOTATION]: 'true' } } })
+    if (await requestRemoval(name, lan)) return undefined
     return pending(`removing etcd member ${name}`, {
       code: 'etcd.member-remove',
       what: `K3s did not remove etcd member ${name}`,
@@ -40,6 +34,25 @@ export async function leaveK3sEtcd(name: string, lan: Lan, context: ActionContex
       next: 'apply',
     })
   })
+}
+
+/**
+ * Returns true once the member is removed. A server exits when it is, so the API fails until the others have elected an
+ * etcd leader and taken over the endpoint.
+ */
+async function requestRemoval(name: string, lan: Lan): Promise<boolean> {
+  const kube = await lan.kube()
+  const ref = { apiVersion: 'v1', kind: 'Node', name }
+  try {
+    const annotations = (await kube.get(ref))?.metadata.annotations
+    // K3s also removes the member when the Node is deleted.
+    if (annotations === undefined || (annotations[REMOVED] ?? '') !== '') return true
+    if (annotations[K3S_REMOVE_MEMBER_ANNOTATION] !== 'true')
+      await kube.patch(ref, { metadata: { annotations: { [K3S_REMOVE_MEMBER_ANNOTATION]: 'true' } } })
+  } catch (error) {
+    if (!(error instanceof Problem) || error.retry !== 'now') throw error
+  }
+  return false
 }
 
 /** True if the cluster still lists a server with this name. */

@@ -27,7 +27,7 @@ interface StartOptions {
  * @returns A server's admin kubeconfig, pointing at the cluster endpoint. Empty for an agent.
  */
 export async function startK3s(
-  { target, mark, config, endpoint, nodeInterface = '' }: Step<'init-k3s' | 'join-k3s'>,
+  { kind, target, mark, config, endpoint, nodeInterface = '' }: Step<'init-k3s' | 'join-k3s'>,
   { role, tokens, restart, restoring = false }: StartOptions,
   lan: Lan,
   context: ActionContext,
@@ -39,6 +39,7 @@ export async function startK3s(
     mark,
     parameters: {
       ROLE: role,
+      FIRST: kind === 'init-k3s' ? 'yes' : 'no',
       CNI: lan.spec.network.cni.kind,
       CONFIG: yamlDocument(config).trimEnd(),
       NODE_INTERFACE: nodeInterface,

@@ -4,7 +4,7 @@
 # different one locks agents out, and its cred/passwd no longer matches the datastore (rancher/rke2#5785).
 # Parameters: FENCE, MARK, ROLE (`server` or `agent`), CNI, CONFIG, TOKEN, AGENT_TOKEN and NODE_INTERFACE (both may
 # be empty), RESTART (`yes` to restart although nothing changed), RESTORING (`yes` during a restore, whose marker then
-# stays), KUBE_VIP (its image, or empty on an agent and without kube-vip).
+# stays), KUBE_VIP (its image, or empty on an agent and without kube-vip), FIRST (`yes` if CONFIG creates the cluster).
 
 set -u
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -32,8 +32,13 @@ if [ -n "$AGENT_TOKEN" ]; then
 else
   rm -f /etc/rancher/k3s/config.yaml.d/55-agent-token.yaml /etc/rancher/k3s/agent-token
 fi
-write_file /etc/rancher/k3s/token "$TOKEN"
-write_file /etc/rancher/k3s/config.yaml.d/50-slipway.yaml "$CONFIG"
+# A server that joined keeps its settings when it becomes the first of the spec. They would only restart it, and with
+# `cluster-init` it would start an empty cluster if it lost its etcd data.
+membership=/etc/rancher/k3s/config.yaml.d/50-slipway.yaml
+if [ "$FIRST" = no ] || [ ! -e /var/lib/slipway/joined ] || ! grep -q '^server: ' "$membership"; then
+  write_file /etc/rancher/k3s/token "$TOKEN"
+  write_file "$membership" "$CONFIG"
+fi
 if [ -n "$NODE_INTERFACE" ]; then
   found=$(node_address_settings "$NODE_INTERFACE") && [ -n "$found" ] || fail "$NODE_INTERFACE has no address"
   write_file /etc/rancher/k3s/config.yaml.d/40-tailnet.yaml "$found"
