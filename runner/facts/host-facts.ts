@@ -189,6 +189,7 @@ function parseHostFacts(stdout: string, mark: string | undefined): Omit<HostFact
   const prepared = reported.get('prepared') ?? ''
   const owner = reported.get('mark') ?? ''
   const cloudInitName = (reported.get('cloud-init-name') ?? '').slice(0, 63)
+  const k3sServer = (reported.get('k3s-server') ?? '').toLowerCase().slice(0, 260)
   const kubeVip = /^[0-9a-f]{64}/.exec(reported.get('vip') ?? '')?.[0]
   return {
     ...(text('os') === '' ? {} : { os: { id: text('os'), version: text('version'), arch: text('arch').slice(0, 20) } }),
@@ -207,6 +208,7 @@ function parseHostFacts(stdout: string, mark: string | undefined): Omit<HostFact
     ...(/^(true|false)$/.test(text('encrypted')) ? { secretsEncryption: text('encrypted') === 'true' } : {}),
     ...(owner === mark && reported.get('shared-token') === 'yes' ? { sharedK3sToken: true } : {}),
     ...(owner === mark && reported.get('k3s-stopped') === 'yes' ? { k3sStopped: true } : {}),
+    ...(owner === mark && k3sServer !== '' ? { k3sServer } : {}),
     ...(owner === mark && reported.get('swap') === 'yes' ? { swap: true } : {}),
     ...(owner === mark && cloudInitName !== '' ? { cloudInitName } : {}),
     ...(owner === mark && reported.get('joining') === 'yes' ? { joining: true } : {}),

@@ -56,7 +56,7 @@ export interface K3sControl {
   migrateToEtcd(node: NodeInfo): void
   /** Records that a server has started. */
   serves(node: string, started: K3sServer): void
-  /** Creates the objects from `server/manifests` that do not exist yet. */
+  /** Creates or updates the objects from `server/manifests`. Those of a removed manifest stay. */
   deploy(manifests: readonly string[]): void
 }
 

@@ -78,6 +78,8 @@ export function k3sControl(seams: K3sContext): K3sControl {
     return undefined
   }
   const servers = new Map<string, K3sServer>()
+  /** The last manifest of each object, by UID. */
+  const deployed = new Map<string | undefined, string>()
   /** A restore replaces `init`, and with it the datastore. */
   let migrated: K3sInit | undefined
   return {
@@ -132,8 +134,11 @@ export function k3sControl(seams: K3sContext): K3sControl {
         if (object === null) continue
         const kind = api.kind(object.apiVersion, object.kind)
         const namespace = kind.namespaced ? (object.metadata.namespace ?? 'default') : undefined
-        if (api.store.get(kind, namespace, object.metadata.name) === undefined)
-          api.create(kind, namespace, object, { fieldManager: 'deploy@k3s' })
+        const existing = api.store.get(kind, namespace, object.metadata.name)
+        if (existing === undefined) api.create(kind, namespace, object, { fieldManager: 'deploy@k3s' })
+        else if (deployed.get(existing.metadata.uid) !== document.toString())
+          api.mutate(kind, existing, (draft) => void (draft['spec'] = object['spec']))
+        deployed.set(api.get(kind, namespace, object.metadata.name).metadata.uid, document.toString())
       }
       seams.announce()
     },

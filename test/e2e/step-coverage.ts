@@ -24,6 +24,7 @@ export const TEST_OF_STEP: { readonly [K in StepKind]: string } = {
   'init-k3s': 'test/integration/e2e/k3s.test.ts',
   'join-k3s': 'test/integration/e2e/k3s.test.ts',
   'start-k3s': 'test/unit/runner/distributions/k3s/bring-up.test.ts',
+  'switch-k3s-endpoint': 'test/integration/runner/distributions/k3s/endpoint.test.ts',
   'join-tailnet': 'test/unit/runner/distributions/k3s/tailnet.test.ts',
   'label-node': 'test/e2e/first-cluster.test.ts',
   'apply-component': 'test/e2e/first-cluster.test.ts',

@@ -6,6 +6,7 @@ import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { redact } from '../../../src/secrets/redact.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { outputField, tryScript } from '../../host/run-script.ts'
+import { allControlPlanes } from '../../lan/control-planes.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { targetOf } from '../../host/ssh-target.ts'
 import { awaitQuorum, QUORUM_TIMEOUT_MS, withoutMachines } from '../../cluster/quorum-gate.ts'
@@ -45,19 +46,17 @@ interface K3sServer {
 }
 
 /**
- * Queries the cluster's servers, except `leaving`. If no other server can list the Nodes, `leaving` is asked for the
- * list, because the others may not have joined yet. Returns an empty list if the spec has no other server.
+ * Queries the cluster's servers, except `leaving`. If no other server can list the Nodes, `leaving` and those that left the
+ * spec are asked, because the others may not have joined yet. Returns an empty list if the spec has no other server.
  * @throws Problem `etcd.silent` if no server can list the Nodes.
  */
 export async function k3sServers(lan: Lan, context: ActionContext, leaving?: string): Promise<readonly K3sServer[]> {
-  const controlPlanes = lan.spec.machines.filter(({ role }) => role === 'control-plane')
-  const others = controlPlanes.filter(({ name }) => name !== leaving)
+  const others = lan.spec.machines.filter(({ role, name }) => role === 'control-plane' && name !== leaving)
   if (others.length === 0) return []
   const responses = await Promise.all(others.map((machine) => query(machine, lan, context)))
-  const leavingMachine = controlPlanes.find(({ name }) => name === leaving)
-  const nodes =
-    responses.map((response) => response.nodes).find((list) => list !== undefined) ??
-    (leavingMachine === undefined ? undefined : (await query(leavingMachine, lan, context)).nodes)
+  let nodes = responses.find((response) => response.nodes !== undefined)?.nodes
+  for (const machine of allControlPlanes(lan).filter((one) => !others.includes(one)))
+    nodes ??= (await query(machine, lan, context)).nodes
   if (nodes === undefined)
     throw new Problem({
       code: 'etcd.silent',

@@ -9,7 +9,7 @@ import { shellScript } from '../../host/shell-script.ts'
 
 const KUBE_VIP_TIMEOUT_MS = 8 * 60_000
 /** A kubelet renews its Lease every ten seconds. */
-const AGENT_BACK_WITHIN_MS = 3 * 60_000
+export const AGENT_BACK_WITHIN_MS = 3 * 60_000
 
 const SYNC_KUBE_VIP = shellScript('distributions/k3s/scripts/sync-kube-vip.sh')
 

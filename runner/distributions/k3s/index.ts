@@ -12,11 +12,18 @@ import { asRenewal, hasValidCertificates, renewK3sCertificates } from './renew-k
 import { k3sSecrets, restoreK3s } from './restore.ts'
 import { k3sEtcd, k3sSqlite } from './snapshot.ts'
 import { startStoppedServer } from './start-stopped-server.ts'
+import { switchK3sEndpoint } from './switch-endpoint.ts'
 import { shellScript } from '../../host/shell-script.ts'
 import type { Lan } from '../../lan/lan.ts'
 
 export const k3s = {
-  actions: { 'init-k3s': initK3s, 'join-k3s': joinK3s, 'join-tailnet': joinTailnet, 'start-k3s': startStoppedServer },
+  actions: {
+    'init-k3s': initK3s,
+    'join-k3s': joinK3s,
+    'join-tailnet': joinTailnet,
+    'start-k3s': startStoppedServer,
+    'switch-k3s-endpoint': switchK3sEndpoint,
+  },
   renewCertificates: {
     check: async (step, lan, context) =>
       (await hasValidCertificates(asRenewal(step), lan, context)) ? 'done' : 'needed',
@@ -46,7 +53,7 @@ export const k3s = {
     ensureNotMember: assertNotServer,
   },
   nodes: {
-    kubectl: 'k3s kubectl --kubeconfig /var/lib/rancher/k3s/agent/kubelet.kubeconfig',
+    kubectl: 'k3s kubectl --kubeconfig=/var/lib/rancher/k3s/agent/kubelet.kubeconfig',
     guardPreparation: guardK3sRestart,
     hasEtcdMember: async ({ node, role }, lan, context) =>
       role === 'control-plane' && (await isK3sServer(node, lan, context)),

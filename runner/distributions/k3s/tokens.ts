@@ -5,6 +5,7 @@ import type { Problem } from '../../../src/core/base/problem.ts'
 import { runScript, type ScriptFailure, tryScript } from '../../host/run-script.ts'
 import { scriptProblem } from '../../host/script-problem.ts'
 import type { LanKeys } from '../../state/keys.ts'
+import { allControlPlanes } from '../../lan/control-planes.ts'
 import type { Lan } from '../../lan/lan.ts'
 import type { ActionContext } from '../../executor/action.ts'
 import { targetOf } from '../../host/ssh-target.ts'
@@ -73,15 +74,15 @@ export async function joinTokens(step: Step<'join-k3s'>, lan: Lan, context: Acti
 
 /**
  * Reads the tokens from a server, because an administrator may have rotated them. Returns the CA hash, or `undefined` if
- * no server of the spec can be asked, as when the only one is being replaced.
+ * no server can be asked.
  * @throws Problem `k3s.start` if no server returns its tokens, and one cannot read them.
  */
 async function refreshTokens(step: Step<'join-k3s'>, lan: Lan, { signal }: ActionContext): Promise<string | undefined> {
   const { spec, keys } = lan
   // A server that rejoins is asked last: its tokens may be those of a cluster that has since been restored.
-  const servers = spec.machines
-    .filter(({ role }) => role === 'control-plane')
-    .toSorted((a, b) => Number(a.name === step.target.machine) - Number(b.name === step.target.machine))
+  const servers = allControlPlanes(lan).toSorted(
+    (a, b) => Number(a.name === step.target.machine) - Number(b.name === step.target.machine),
+  )
   let unreadable: Problem | undefined
   for (const server of servers) {
     const { exit, stdout, stderr, problem } = await tryScript(lan, targetOf(server, lan), READ_FROM_MEMBER, {

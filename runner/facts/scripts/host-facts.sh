@@ -38,6 +38,10 @@ fi
 if [ -e /var/lib/rancher/k3s/server/token ] && [ ! -e /etc/rancher/k3s/agent-token ]; then echo shared-token=yes; fi
 source ../../distributions/k3s/scripts/service/is-stopped.sh
 if is_k3s_server_stopped; then echo k3s-stopped=yes; fi
+source ../../distributions/k3s/scripts/endpoint/server.sh
+if [ -e "$k3s_membership" ]; then echo "k3s-server=$(k3s_server)"; fi
+k3s_kube_vip=/var/lib/rancher/k3s/server/manifests/slipway-kube-vip.yaml
+if [ -e $k3s_kube_vip ]; then grep -A 1 -e '- name: address$' $k3s_kube_vip | sed -n 's/^ *value: /virtual-ips=/p'; fi
 if [ -e /etc/kubernetes/manifests/kube-vip.yaml ]; then
   echo "vip=$(sed '/{ name: vip_interface,/d' /etc/kubernetes/manifests/kube-vip.yaml | sha256sum)"
   grep -A 1 -e '- name: address$' /etc/kubernetes/manifests/kube-vip.yaml | sed -n 's/^ *value: /virtual-ips=/p'

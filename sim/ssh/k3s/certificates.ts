@@ -23,11 +23,30 @@ export async function serverCertificates(host: SimHost, cluster: KubeCluster): P
 }
 
 /**
+ * Adds a starting server's `tls-san` to the serving certificate. The servers share its names through a Secret, and never
+ * drop one. @see https://github.com/rancher/dynamiclistener/blob/master/factory/gen.go (AddCN, Merge)
+ */
+export async function servingCertificate(cluster: KubeCluster, configured: readonly string[]): Promise<void> {
+  const voters = cluster.etcdMembers().filter(({ learner }) => !learner)
+  const servers = voters.map(({ name }) => {
+    const { subjectAltName = '' } = new X509Certificate(cluster.serving(name)!.pem)
+    return { name, has: subjectAltName.split(', ').map((entry) => entry.slice(entry.indexOf(':') + 1)) }
+  })
+  const names = [...configured, ...servers.flatMap(({ has }) => has)]
+  for (const { name, has } of servers) {
+    if (names.every((one) => has.includes(one))) continue
+    const { pem, keyPem } = await cluster.issueServing(name, names)
+    cluster.reloadServing(name, pem, keyPem)
+  }
+}
+
+/**
  * Issues the kubelet's certificate, which a server signs again at every start. @see
  * https://github.com/k3s-io/k3s/blob/master/pkg/agent/config/config.go (getKubeletClientCert)
  */
 export async function agentCertificate(host: SimHost, cluster: KubeCluster, node: string): Promise<void> {
   await keep(host, `${DATA}/agent/client-kubelet`, await signerOf(cluster), `system:node:${node}`, 'system:nodes')
+  host.disk.put(`${DATA}/agent/kubelet.kubeconfig`, cluster.kubeconfig(`node:${node}`, 'https://127.0.0.1:6444'), 0o600)
 }
 
 /** Returns the kubeconfig with this server's admin credentials. */

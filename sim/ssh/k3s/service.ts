@@ -4,8 +4,9 @@ import type { SimHost } from '../host.ts'
 import { claimVirtualIp, startNodeNetwork } from '../node-network.ts'
 import type { Unit } from '../unit.ts'
 import { reservedByFlags } from '../reserved.ts'
-import { agentCertificate, serverCertificates, withAdmin } from './certificates.ts'
+import { agentCertificate, serverCertificates, servingCertificate, withAdmin } from './certificates.ts'
 import { syncKubeVip } from './kube-vip.ts'
+import { cacheServers, dialled, startLoadBalancer } from './load-balancer.ts'
 import { digestOf, parseDatastore } from './snapshot.ts'
 import { hashOfCa, parseToken } from './token.ts'
 import { criticalSettings, readSettings, type K3sSettings } from './config.ts'
@@ -49,7 +50,9 @@ export async function startK3s(host: SimHost, at: Unit): Promise<void> {
 }
 
 export function stopK3s(host: SimHost): void {
-  if (host.node !== undefined) host.node.cluster.kubelet(host.node.nodeName, 'stopped')
+  if (host.node === undefined) return
+  if (host.unit('k3s-agent')?.failed !== true) cacheServers(host, host.node.cluster)
+  host.node.cluster.kubelet(host.node.nodeName, 'stopped')
 }
 
 async function run(host: SimHost, role: 'server' | 'agent'): Promise<string | undefined> {
@@ -110,12 +113,17 @@ async function again(
   // See k3s-io/k3s#6524.
   if (member !== undefined && member.address !== address)
     return `this server is a not a member of the etcd cluster. Found [${member.name}=https://${member.address}:2380], expect: ${member.name}=https://${address}:2380`
+  const [server = ''] = settings['server'] ?? []
+  // A server with etcd data does not need its `server`; see shouldBootstrapLoad in pkg/cluster/bootstrap.go.
+  if (!node.controlPlane && !startLoadBalancer(host, cluster, server))
+    return 'failed to get CA certs: all servers failed'
   const refused = cluster.k3s?.admit(node.nodeName, passwordOf(host))
   if (refused !== undefined) return refused
   node.kubeletVersion = version
   await certificates(host, cluster)
   if (node.controlPlane) {
     migrateFromSqlite(host, cluster, settings, version)
+    await servingCertificate(cluster, settings['tls-san'] ?? [])
     cluster.k3s?.serves(node.nodeName, started(host, settings, version))
     tokenFiles(host, cluster, settings)
     cluster.k3s?.deploy(manifests(host))
@@ -187,7 +195,7 @@ async function join(
   const { powerSignal } = host
   await host.clock.work(JOIN_MS)
   if (powerSignal.aborted) return undefined
-  const cluster = host.world.kube.clusterAt(server.replace(/^https:\/\//, ''))
+  const cluster = host.world.kube.clusterAt(dialled(host, server))
   if (cluster?.k3s === undefined)
     return `failed to get CA certs: Get \\"${server}/cacerts\\": dial tcp: connect: no route to host`
   const node = nodeInfo(host, role, settings, version, 'etcd')
@@ -202,7 +210,10 @@ async function join(
     ...(role === 'server' ? { critical: criticalSettings(settings) } : {}),
   })
   if (refused !== undefined) return refused
-  if (role === 'server') cluster.k3s.serves(node.name, started(host, settings, version))
+  if (role === 'server') {
+    cluster.k3s.serves(node.name, started(host, settings, version))
+    await servingCertificate(cluster, settings['tls-san'] ?? [])
+  } else startLoadBalancer(host, cluster, server)
   host.mutated(`k3s ${role}`)
   await became(host, cluster, role, version)
   if (role === 'server') serverFiles(host, cluster, settings, 'etcd')

@@ -8,6 +8,7 @@ import { digestOf, verifyChecksum, parseDatastore, serializeDatastore, appendChe
 import type { CommandResult } from '../script.ts'
 import type { Call, Program } from '../program.ts'
 import { err, out, parseFlags } from '../program.ts'
+import { atServer } from './kubernetes.ts'
 
 const SERVER = '/var/lib/rancher/k3s/server'
 const SNAPSHOTS = `${SERVER}/db/snapshots`
@@ -24,6 +25,11 @@ const k3s: Program = async (call) => {
   const version = at.replace(/^@/, '')
   const [verb, ...words] = posix.basename(called) === 'kubectl' ? ['kubectl', ...rest] : rest
   if (verb === '--version' || verb === '-v') return out(`k3s version ${version} (00000000)\ngo version go1.26.8\n`)
+  if (verb === 'kubectl' && words.includes('--server')) {
+    const [kubeconfig = ''] = parseFlags(words, ['--kubeconfig']).values.get('--kubeconfig') ?? []
+    if (host.disk.find(kubeconfig) === undefined) return err(`error: stat ${kubeconfig}: no such file or directory\n`)
+    return atServer(call, words)
+  }
   if (verb === 'kubectl') {
     const refused =
       'The connection to the server 127.0.0.1:6443 was refused - did you specify the right host or port?\n'

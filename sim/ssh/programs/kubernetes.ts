@@ -273,7 +273,7 @@ const kubectl: Program = async (call) => {
 }
 
 /** `kubectl --server URL`: the endpoint must be served, with a certificate for its name. Names resolve through /etc/hosts. */
-async function atServer({ host }: Call, words: readonly string[]): Promise<CommandResult> {
+export async function atServer({ host }: Call, words: readonly string[]): Promise<CommandResult> {
   const { values } = parseFlags(words, ['--server', '--tls-server-name', '--request-timeout', '--raw'])
   const { hostname, port } = new URL(values.get('--server')?.[0] ?? '')
   const entries = (host.disk.text('/etc/hosts') ?? '').split('\n').map((line) => line.trim().split(/\s+/))

@@ -296,6 +296,8 @@ export interface HostFacts {
   readonly sharedK3sToken?: true
   /** Set on a K3s server whose service is stopped, unless a restore or a removal stopped it. */
   readonly k3sStopped?: true
+  /** The endpoint that K3s registers through, as `host:port`, or `unknown`. Absent on the server that created the cluster. */
+  readonly k3sServer?: string
   /** The host's address in the spec's tailnet. Absent until it has joined. */
   readonly tailnet?: string
   /** The expiry date of its tailnet login, e.g. `2027-05-20`. Absent if it does not expire or has no tailnet. */

@@ -409,6 +409,7 @@ const CurrentFacts = z.strictObject({
           virtualIps: z.array(z.ipv4()).max(20).optional(),
           sharedK3sToken: z.literal(true).optional(),
           k3sStopped: z.literal(true).optional(),
+          k3sServer: z.string().max(260).optional(),
           tailnet: z.ipv4().optional(),
           tailnetUntil: z.iso.date().optional(),
           joining: z.literal(true).optional(),

@@ -89,7 +89,7 @@ export function k3sRecipe(
 
 /**
  * The settings that a machine needs to create or join the cluster. The kubelet registers taints only once; later
- * changes go through the API, like labels.
+ * changes go through the API, like labels. The planner adds `server`, which may be an endpoint that is being replaced.
  */
 export function k3sMembership(spec: BuiltSpec, kubernetes: K3s): Readonly<Record<string, K3sMembership>> {
   const first = spec.machines.find(({ role }) => role === 'control-plane')
@@ -106,7 +106,7 @@ export function k3sMembership(spec: BuiltSpec, kubernetes: K3s): Readonly<Record
           ...(machine === first
             ? { init: { ...(kubernetes.datastore === 'etcd' ? { 'cluster-init': true } : {}), ...taints } }
             : {}),
-          join: { server: `https://${bracketed(spec.endpoint.host)}:${spec.endpoint.port}`, ...taints },
+          join: taints,
         },
       ]
     }),
@@ -316,8 +316,4 @@ function disabledComponents({ network: { cni } }: BuiltSpec, { disable, version 
 
 function unitOf(server: boolean): string {
   return server ? 'k3s.service' : 'k3s-agent.service'
-}
-
-function bracketed(host: string): string {
-  return host.includes(':') ? `[${host}]` : host
 }

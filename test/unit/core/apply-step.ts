@@ -146,6 +146,13 @@ export function factsAfter(step: Step, facts: Facts): Facts {
         'control-plane',
         step,
       )
+    case 'switch-k3s-endpoint':
+      return withHost(facts, step.target.machine, (host) => ({
+        kubeadm: 'this-cluster',
+        ...host,
+        reachable: true,
+        k3sServer: formatEndpoint(step.endpoint),
+      }))
     case 'start-k3s':
       return withHost(facts, step.target.machine, (host) => ({
         kubeadm: 'this-cluster',

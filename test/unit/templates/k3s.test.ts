@@ -18,15 +18,15 @@ describe('settings of K3s', () => {
     expect(k3s).toEqual({
       'cp-1': {
         init: { 'cluster-init': true, 'node-taint': ['node-role.kubernetes.io/control-plane=:NoSchedule'] },
-        join: { server: 'https://10.4.0.10:6443', 'node-taint': ['node-role.kubernetes.io/control-plane=:NoSchedule'] },
+        join: { 'node-taint': ['node-role.kubernetes.io/control-plane=:NoSchedule'] },
       },
       'cp-2': {
-        join: { server: 'https://10.4.0.10:6443', 'node-taint': ['node-role.kubernetes.io/control-plane=:NoSchedule'] },
+        join: { 'node-taint': ['node-role.kubernetes.io/control-plane=:NoSchedule'] },
       },
       'cp-3': {
-        join: { server: 'https://10.4.0.10:6443', 'node-taint': ['node-role.kubernetes.io/control-plane=:NoSchedule'] },
+        join: { 'node-taint': ['node-role.kubernetes.io/control-plane=:NoSchedule'] },
       },
-      'w-1': { join: { server: 'https://10.4.0.10:6443' } },
+      'w-1': { join: {} },
     })
     expect(machinesOf(tailnet).k3s?.['desk']?.init).toEqual({})
     const without = { ...everything, machines: everything.machines.map((one): Machine => ({ ...one, taints: [] })) }

@@ -35,7 +35,7 @@ for entry in /var/lib/rancher/k3s/*; do
 done
 empty /run/k3s
 empty /var/lib/kubelet
-rm -rf /etc/rancher/k3s /etc/rancher/node /run/flannel /run/slipway-kube-vip.yaml \
+rm -rf /etc/rancher/k3s /etc/rancher/node /run/flannel /run/slipway-kube-vip.yaml /run/slipway-k3s-server \
   /etc/systemd/system/k3s.service.d /etc/systemd/system/k3s-agent.service.d /run/systemd/system/k3s.service.d
 if [ "$(readlink /usr/local/bin/kubectl 2>/dev/null)" = k3s ]; then rm -f /usr/local/bin/kubectl; fi
 rm -f /usr/local/bin/k3s /etc/systemd/system/k3s.service /etc/systemd/system/k3s-agent.service

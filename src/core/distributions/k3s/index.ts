@@ -7,9 +7,10 @@ import type { K3s } from '../../spec/cluster-spec.ts'
 import type { Distribution } from '../distribution.ts'
 import { agentTokenNotes } from './agent-token.ts'
 import { checkDatastore, checkImmutableSettings } from './immutable-settings.ts'
+import { joinStep, nodeInterface } from './join-step.ts'
+import { checkVirtualIpChange, k3sEndpoint, kubeVipNotes, planOutdatedEndpoints } from './plan-endpoint.ts'
 import { planRepairs } from './plan-repairs.ts'
 import { checkNodeAddress, keyExpiryNotes, planTailnet } from './plan-tailnet.ts'
-import { joinedTailnet } from './tailnet.ts'
 import { k3sSpec } from './spec.ts'
 
 /** @see https://docs.k3s.io/cli/agent (`lb-server-port`) */
@@ -29,30 +30,29 @@ export const k3s: Distribution<K3s> = {
     hasNvidiaRuntimeClass: true,
     ...(tailnet === undefined ? {} : { nodeMtu: TAILSCALE_MTU, vpnRange: tailnet.cidr }),
   }),
-  preflight: checkDatastore,
+  preflight: (context) => [...checkDatastore(context), ...checkVirtualIpChange(context)],
   checkImmutableSettings,
   checkNodeAddress,
-  notes: (context) => [...keyExpiryNotes(context), ...agentTokenNotes(context)],
+  notes: (context) => [...keyExpiryNotes(context), ...agentTokenNotes(context), ...kubeVipNotes(context)],
   describePreparation,
-  planNodeNetwork: planTailnet,
+  planNodeNetwork(context, draft) {
+    planTailnet(context, draft)
+    planOutdatedEndpoints(context, draft)
+  },
   initStep: (context, view, fields) => ({
     kind: 'init-k3s',
     ...fields,
     config: getOwn(context.blueprint.k3s ?? {}, view.machine.name)?.init ?? {},
     ...nodeInterface(context, view),
   }),
-  joinStep: (context, view, fields) => ({
-    kind: 'join-k3s',
-    ...fields,
-    config: getOwn(context.blueprint.k3s ?? {}, view.machine.name)?.join ?? {},
-    ...nodeInterface(context, view),
-  }),
+  joinStep,
   // K3s is a single binary, which `prepare-host` replaces and restarts.
   planUpgrade: (_context, _draft, _view, { after }) => after,
   planControlPlane() {
     // kube-vip is part of the servers' host recipe.
   },
   planRepairs,
+  endpoint: k3sEndpoint,
   certificates: {
     renewedRoles: ['control-plane', 'worker'],
     renewalStep: (common, role) => ({ ...common, k3s: role === 'control-plane' ? 'server' : 'agent' }),
@@ -72,11 +72,6 @@ export const k3s: Distribution<K3s> = {
     describeHostReset: (kubernetes) =>
       `K3s and Slipway's files are removed; packages and local-path volumes stay${tailnetAfterReset(kubernetes)}`,
   },
-}
-
-function nodeInterface({ spec }: PlanContext, { machine }: MachineView): { readonly nodeInterface?: string } {
-  const tailnet = joinedTailnet(spec, machine)
-  return tailnet === undefined ? {} : { nodeInterface: tailnet.interface }
 }
 
 function describePreparation(context: PlanContext, view: MachineView): string {

@@ -204,7 +204,7 @@ function checkTailnet(draft: Draft, kubernetes: K3s): readonly FileProblem[] {
         [
           'compat.tailnet',
           'kube-vip cannot serve an address in a tailnet, because Tailscale does not carry ARP',
-          'Set `endpoint.managedBy: external` and run your own load balancer, or use a single control plane.',
+          'Set `endpoint.managedBy: external` and run your own load balancer, or remove `endpoint` and use a single control plane.',
         ],
         'key',
       ),

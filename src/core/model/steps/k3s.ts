@@ -65,6 +65,19 @@ export const k3sSteps = {
     seconds: 30,
     role: 'join',
   }),
+  /** Sets the `server` of a node that has joined, once the node reaches the API there. Pods keep running. */
+  'switch-k3s-endpoint': defineStep<{
+    readonly target: SshTarget
+    readonly mark: string
+    readonly endpoint: ClusterEndpoint
+    /** The agent restarts and must report again. Otherwise the setting applies from the next start. */
+    readonly restart: boolean
+  }>({
+    label: ['switching to the new endpoint', 'uses the new endpoint'],
+    seconds: 20,
+    controlPlaneSeconds: 2,
+    role: 'configure',
+  }),
   /** Starts a stopped server while the API is unreachable. It changes no file, and does not wait for quorum. */
   'start-k3s': defineStep<{
     readonly target: SshTarget

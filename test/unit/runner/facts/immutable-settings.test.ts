@@ -6,14 +6,12 @@ const CHANGES = {
   'network.pods': ['pods: 10.244.0.0/16', 'pods: 10.42.0.0/16'],
   'network.services': ['services: 10.96.0.0/12', 'services: 10.160.0.0/16'],
   'network.dnsDomain': ['network: {', 'network: { dnsDomain: home.lan,'],
-  endpoint: ['  network: {', '  endpoint: { address: 10.4.0.10, keptBy: external }\n  network: {'],
   'kubernetes.runtime': ['distribution: kubeadm', 'distribution: kubeadm, runtime: crio'],
   'kubernetes.secretsEncryption': ['distribution: k3s', 'distribution: k3s, secretsEncryption: false'],
   'network.cni.kind': ['kind: flannel', 'kind: cilium'],
 } as const
 /** The settings per distribution. With kubeadm, Flannel is a component, and changing it is rejected as such. */
 const ONLY = {
-  endpoint: 'k3s',
   'kubernetes.runtime': 'kubeadm',
   'kubernetes.secretsEncryption': 'k3s',
   'network.cni.kind': 'k3s',

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { assertRemainingServersHealthy } from '../../../../../runner/distributions/k3s/etcd-quorum.ts'
+import { leaveK3sEtcd } from '../../../../../runner/distributions/k3s/leave-etcd.ts'
 import type { Lan } from '../../../../../runner/lan/lan.ts'
+import { Problem } from '../../../../../src/core/base/problem.ts'
 import { fastForwardClock } from '../../../../support/fast-clock.ts'
 import { homeSpec, k3sOf, vm } from '../../../core/plan-spec.ts'
 
@@ -41,4 +43,20 @@ test('allows removing one of two lost servers, but a running one only when all o
       code: 'etcd.quorum',
     },
   )
+})
+
+test('waits out the API errors that follow the exit of a removed server', async () => {
+  const running = node('cp-4', true)
+  const annotated = (annotations: object) => () => ({ ...running, metadata: { name: 'cp-4', annotations } })
+  const responses = [
+    () => running,
+    annotated({}),
+    () => {
+      throw new Problem({ code: 'kube.unreachable', what: 'connection refused', retry: 'now' })
+    },
+    annotated({ 'etcd.k3s.cattle.io/removed-node-name': 'cp-4' }),
+  ]
+  const kube = async () => ({ get: async () => responses.shift()?.(), patch: async () => undefined })
+  await leaveK3sEtcd('cp-4', { ...servers([]), kube } as unknown as Lan, context)
+  expect(responses).toEqual([])
 })
