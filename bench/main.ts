@@ -21,6 +21,7 @@ const BENCHMARKS = {
   rollouts: async () => (await import('./rollouts.ts')).benchRollouts(),
   previews: async () => (await import('./previews.ts')).benchPreviews(),
   diff: async () => (await import('./diff.ts')).benchDiff(),
+  move: async () => (await import('./move.ts')).benchMove(),
   worker: async () => (await import('./worker-memory.ts')).benchWorkerMemory(),
   memory: async () => (await import('./memory.ts')).benchMemory(),
 }

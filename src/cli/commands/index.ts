@@ -288,6 +288,16 @@ const recovery: Entries = [
     load: async () => (await import('./volumes/purge.ts')).volumesPurge,
   },
   {
+    name: 'volumes move',
+    summary: "Move a claim's local-path volume to another node",
+    load: async () => (await import('./volumes/move.ts')).volumesMove,
+  },
+  {
+    name: 'volumes clean',
+    summary: 'Delete the outdated copies that the moves of a volume have left',
+    load: async () => (await import('./volumes/clean.ts')).volumesClean,
+  },
+  {
     name: 'updates resume',
     summary: 'Resume unattended updates after a failure',
     load: async () => (await import('./updates-resume.ts')).updatesResume,

@@ -385,6 +385,8 @@ export interface VolumeFacts {
   readonly released: readonly ReleasedVolume[]
   /** The retained volumes, bound or not, that only one node can reach. That node may have been deleted. */
   readonly retainedByNode: Readonly<Record<string, readonly LocalVolume[]>>
+  /** The unfinished moves, up to 100. Absent if there are none. */
+  readonly moving?: readonly (Pick<LocalVolume, 'name' | 'claim'> & { readonly from: string; readonly to: string })[]
 }
 
 export interface NodeFacts {

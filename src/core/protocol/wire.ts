@@ -306,6 +306,10 @@ const VolumeFacts = z.strictObject({
   unprotected: z.int(),
   released: ReleasedVolumes,
   retainedByNode: z.record(z.string().max(253), z.array(LocalVolume).max(100)),
+  moving: z
+    .array(LocalVolume.extend({ from: z.string().max(253), to: z.string().max(253) }))
+    .max(100)
+    .optional(),
 })
 
 const PublicKey = z.string().max(2100)

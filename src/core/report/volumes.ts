@@ -75,6 +75,13 @@ export function diskPressureWarnings(cluster: string, released: readonly Release
   }))
 }
 
+export function moveWarnings(cluster: string, { moving = [] }: VolumeFacts): readonly Warning[] {
+  return moving.map(({ name, claim = name, from, to }) => ({
+    what: `the move of ${claim} from ${from} to ${to} is unfinished, and its pods wait for it`,
+    remedy: `If no run is in progress, the next one completes it. To give it up, run \`slipway volumes move ${cluster} ${name} --cancel\`.`,
+  }))
+}
+
 /** What the user should act on, apart from the released volumes themselves. */
 export function volumeWarnings(cluster: string, released: readonly ReleasedVolume[], now: number): readonly Warning[] {
   const isPast = (time: Instant | undefined, byMs = 0): boolean => time !== undefined && Date.parse(time) + byMs <= now

@@ -26,7 +26,10 @@ export function volumeFacts(state: VolumeState, nodes: readonly KubeObject[]): V
   const { volumes, claims, retention } = state
   const unprotected = volumes.filter((volume) => isAtRisk(volume, claimOf(volume, claims), retention)).length
   const marked = volumes.filter(({ mark }) => mark !== undefined)
-  if (retention === undefined && unprotected + marked.length === 0) return undefined
+  const moving = volumes.flatMap(({ name, claimRef, node: from = '', movingTo: to }) =>
+    to === undefined ? [] : [{ name, ...(claimRef && { claim: claimPath(claimRef) }), from, to }],
+  )
+  if (retention === undefined && unprotected + marked.length + moving.length === 0) return undefined
   // While retention is on, the volumes that the user set to `Retain` also make the removal of their node need approval.
   const retained = (retention === undefined ? marked : volumes).filter(
     ({ reclaimPolicy }) => reclaimPolicy === 'Retain',
@@ -37,6 +40,7 @@ export function volumeFacts(state: VolumeState, nodes: readonly KubeObject[]): V
     unprotected,
     released: releasedVolumes(volumes, nodes, claims).slice(0, MAX_RELEASED),
     retainedByNode: Object.fromEntries(localVolumes(retained)),
+    ...(moving.length > 0 && { moving: moving.slice(0, MAX_PER_NODE) }),
   }
 }
 

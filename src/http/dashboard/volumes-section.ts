@@ -1,6 +1,6 @@
 import { html } from 'hono/html'
 import type { VolumeFacts } from '../../core/model/facts.ts'
-import { describeExpiry, restoreCommand, volumeWarnings } from '../../core/report/volumes.ts'
+import { describeExpiry, moveWarnings, restoreCommand, volumeWarnings } from '../../core/report/volumes.ts'
 import { type Content, figures, mark, notice, section, table } from './widgets.ts'
 
 export function volumesSection(cluster: string, volumes: VolumeFacts | undefined, now: number): Content {
@@ -13,9 +13,10 @@ export function volumesSection(cluster: string, volumes: VolumeFacts | undefined
     describeExpiry(volume, now),
     volume.state !== 'purging' && html`<code>${restoreCommand(cluster, volume)}</code>`,
   ])
+  const warnings = [...moveWarnings(cluster, volumes), ...volumeWarnings(cluster, released, now)]
   return section(
     'Volumes',
-    html`${volumeWarnings(cluster, released, now).map((warning) => notice('warn', warning))}
+    html`${warnings.map((warning) => notice('warn', warning))}
     ${figures([
       ['Retention', retention === undefined ? mark(['warn', 'Off']) : `${retention.days}d`],
       ['Protected', volumes.protected],

@@ -4,15 +4,18 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { moveEntry } from '../../../runner/cluster/volumes/journal.ts'
 import { clusterDirectory } from '../../../runner/state/file-keys.ts'
 import { lockOutJobs, tryLockForJob } from '../../../runner/state/job-lock.ts'
 import { readMaintenance } from '../../../runner/state/maintenance.ts'
 import { lockWriter } from '../../../runner/state/writer-lock.ts'
+import { readVolume } from '../../../src/core/volumes/objects.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { type E2eEnvironment, e2eEnvironment, FILE } from '../../e2e/environment.ts'
 import { kindsCoveredBy } from '../../e2e/step-coverage.ts'
 import { pauseCluster } from '../../support/maintenance.ts'
 import type { Ran } from '../../unit/cli/console.ts'
+import { volume } from '../../unit/core/moves/cluster.ts'
 import { runningCluster } from './running-cluster.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/slipway.js')
@@ -141,6 +144,41 @@ test('node list shows the nodes, and the machines that have not joined', async (
     { name: 'w-3', status: 'NotJoined', ready: false },
   ]
   expect((await cluster.run('node', 'list', '--json')).json).toMatchObject([{ clusters: [{ cluster: 'home', nodes }] }])
+})
+
+test('`volumes move` asks first, and cancels or completes an interrupted move', async () => {
+  const volumes = (line: string) => cluster.run('volumes', ...line.split(' '))
+  const object = volume('data', 'w-1')
+  const store = (one: object) => kubectl('apply -f -', JSON.stringify(one))
+  const nodeOfVolume = async () => readVolume(JSON.parse(await kubectl('get pv pvc-data -o json'))).node
+  const interrupt = async () => {
+    const data = moveEntry({ volume: 'pvc-data', from: 'w-1', to: 'w-2', verified: true, object }, 'set')
+    await kubectl(`patch configmap slipway -n slipway-system --type=merge -p ${JSON.stringify({ data })}`)
+    await kubectl('annotate node w-1 slipway.dev/drained=move')
+    await kubectl('cordon w-1')
+    await kubectl('delete pv pvc-data')
+  }
+  await store(object)
+  onTestFinished(async () => void (await kubectl('delete pv pvc-data')))
+  const asked = await volumes('move home apps/data')
+  expect(asked).toMatchObject({ status: 1, out: expect.stringMatching(/apps\/data .* w-2/) })
+  expect(asked.err).toContain('volume.not-confirmed')
+  {
+    using _lock = lockWriter(site.keys, 'home', Date.now())
+    expect((await volumes('move home apps/data --yes')).err).toContain('apply.busy')
+  }
+
+  await interrupt()
+  expect((await cluster.run('status', 'home')).out).toContain('the move of apps/data from w-1 to w-2 is unfinished')
+  expect(await volumes('move home apps/data --cancel')).toMatchObject({ status: 0 })
+  expect([await nodeOfVolume(), await isCordoned('w-1')]).toEqual(['w-1', false])
+
+  await interrupt()
+  const resumed = await volumes('move home apps/data --yes --json')
+  expect([resumed.status, applied(resumed)]).toEqual([0, ['move-volume/pvc-data', 'uncordon-node/w-1']])
+  expect([await nodeOfVolume(), await isCordoned('w-1')]).toEqual(['w-2', false])
+  expect((await volumes('list home')).out).toMatch(/pvc-data +apps\/data +w-1 /)
+  expect((await volumes('clean home pvc-data')).err).toContain('volume.not-confirmed')
 })
 
 describe('node reboot', () => {

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { posix } from 'node:path'
 import { DAY_MS, MINUTE_MS } from '../../../../src/core/base/duration.ts'
 import { Problem } from '../../../../src/core/base/problem.ts'
+import { formatBytes } from '../../../../src/core/base/quantity.ts'
 import type { VolumeHost } from '../../../../src/core/model/steps/volumes.ts'
 import { shellQuoted } from '../../../clients/shell.ts'
 import type { ActionContext } from '../../../executor/action.ts'
@@ -17,7 +18,6 @@ export const MOVE_TIMEOUT_MS = 2 * DAY_MS
 const STALL_MS = 5 * MINUTE_MS
 /** The same files take more blocks on some file systems. */
 const ROOM_FACTOR = 1.05
-const MIB = 1024 * 1024
 /**
  * ACLs travel as the extended attributes that store them, because `--acls` writes user names, which differ between
  * hosts. The host's SELinux labels are not the volume's.
@@ -71,7 +71,7 @@ export async function onHost(
 }
 
 /** `occupied`: the destination has a directory of its own at the path, such as one that an earlier move left. */
-export type Destination = 'free' | 'occupied' | 'shared'
+type Destination = 'free' | 'occupied' | 'shared'
 
 /** Creates an empty staging directory, and finds out what is at the volume's path on the destination. */
 export async function prepareDestination(copy: Copy): Promise<{ state: Destination; freeBytes: number }> {
@@ -90,7 +90,7 @@ export async function assertRoom(copy: Copy, freeBytes: number): Promise<number>
   if (usedBytes * ROOM_FACTOR <= freeBytes) return usedBytes
   throw new Problem({
     code: 'volume.no-room',
-    what: `${copy.volume} needs ${Math.ceil((usedBytes * ROOM_FACTOR) / MIB)} MiB, but ${copy.to.node} has ${Math.floor(freeBytes / MIB)} MiB free in ${posix.dirname(copy.path)}`,
+    what: `${copy.volume} needs ${formatBytes(usedBytes * ROOM_FACTOR)}, but ${copy.to.node} has ${formatBytes(freeBytes)} free in ${posix.dirname(copy.path)}`,
     where: copy.to.node,
     remedy: `The volume stays on ${copy.from.node}. Free space on ${copy.to.node}, or enlarge its disk.`,
     next: 'apply',
@@ -102,6 +102,7 @@ export async function assertRoom(copy: Copy, freeBytes: number): Promise<number>
 export async function transfer(copy: Copy, usedBytes: number): Promise<void> {
   const { lan, context, path, from, to } = copy
   const staging = stagingOf(copy)
+  let reported: number | undefined
   await lan.remote.pipe(
     {
       target: from.target,
@@ -119,7 +120,9 @@ export async function transfer(copy: Copy, usedBytes: number): Promise<void> {
       signal: context.signal,
       onProgress(bytes) {
         const percent = Math.min(90, 10 * Math.floor((10 * bytes) / Math.max(1, usedBytes)))
-        context.progress(`copying ${Math.ceil(usedBytes / MIB)} MiB to ${to.node}: ${percent}%`)
+        if (percent === reported) return
+        reported = percent
+        context.progress(`copying ${formatBytes(usedBytes)} to ${to.node}: ${percent}%`)
       },
     },
   )

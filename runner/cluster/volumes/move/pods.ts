@@ -112,6 +112,12 @@ export async function isNodeCordoned(kube: KubeApi, name: string): Promise<boole
   return node !== undefined && isCordoned(node)
 }
 
+/** The node that a move has cordoned, and that nothing has uncordoned since. */
+export async function cordonedForMove(kube: KubeApi): Promise<string | undefined> {
+  const nodes = await kube.list('v1', 'Node')
+  return nodes.find(({ metadata }) => metadata.annotations?.[DRAINED_ANNOTATION] === FOR_MOVE)?.metadata.name
+}
+
 /** Lifts the cordon, unless the user or a drain had set it. */
 export async function liftCordon(kube: KubeApi, name: string): Promise<void> {
   const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name })

@@ -66,8 +66,8 @@ export async function reconcileMove(cluster: Cluster, name: string, to: string |
 
 async function complete(kube: KubeApi, move: Move, volume: Volume): Promise<ReturnType<typeof pending> | void> {
   const claim = await claimUsing(kube, volume)
-  if (volume.phase === 'Pending' || volume.phase === '') return pending(`binding ${volume.name}`)
   if (claim !== undefined) {
+    if (volume.phase === 'Pending' || volume.phase === '') return pending(`binding ${volume.name}`)
     // Any change also makes the controller look at the claim now, and not at its next resync.
     const ref = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', namespace: claim.namespace, name: claim.name }
     await unlessChanged(kube.patch(ref, { metadata: { annotations: { [CLAIM_NODE_ANNOTATION]: move.to } } }))

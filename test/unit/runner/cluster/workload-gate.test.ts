@@ -261,3 +261,34 @@ test('drains no node for a removal until the CNI has rolled out', async () => {
   const steps = [step('apply-component/cilium', []), ...rolling(['w-1'], ['drain-node', 'remove-node'])]
   expect((await site().run(steps, { 'apply-component/cilium': fail })).applied).toEqual([])
 })
+
+test.each(['StatefulSet', 'Cluster'])(
+  'removes a node only when the pod of a %s is Ready with its moved volumes, also in a resumed run',
+  async (kind) => {
+    const { run, objects, done } = site({ inSpec: ['w-2', 'w-3'] })
+    const volumes = ['data', 'wal'].map((claimName) => ({ persistentVolumeClaim: { claimName } }))
+    const runOn = (where: string): void => {
+      const [set, pod] = workload('StatefulSet', 'db', [where], { podSpec: { volumes } })
+      const status = { conditions: [{ type: 'Ready', status: 'True' }] }
+      // An operator's pod belongs to no workload.
+      objects.set('db', [...(kind === 'Cluster' ? [] : [set!]), where === 'unscheduled' ? pod! : { ...pod!, status }])
+    }
+    objects.set('claim', [
+      { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: 'data', namespace: 'apps' } },
+    ])
+    runOn('w-1')
+    const moves = ['data', 'wal'].map((name, at) => {
+      const planned = step(`move-volume/${name}`, at === 0 ? [] : ['move-volume/data'])
+      return { ...planned, step: { ...planned.step, claim: `apps/${name}` }, machine: 'w-1', impact: 'drain' }
+    }) as PlannedStep[]
+    const steps = [...moves, step('drain-node/w-1', ['move-volume/wal']), step('remove-node/w-1', ['drain-node/w-1'])]
+    const first = await run(steps, { 'move-volume/data': () => runOn('unscheduled') })
+    expect(first).toMatchObject({ applied: steps.slice(0, 3).map(({ id }) => id), failedAt: 'remove-node/w-1' })
+    expect(first.problem?.what).toContain('PersistentVolumeClaim apps/data (NoReadyPod)')
+    expect(first.problem?.what.includes('StatefulSet apps/db')).toBe(kind === 'StatefulSet')
+    for (const id of first.applied) done.add(id)
+    expect((await run(steps)).failedAt).toBe('remove-node/w-1')
+    runOn('w-2')
+    expect(await run(steps)).toMatchObject({ applied: ['remove-node/w-1'], failedAt: undefined })
+  },
+)
