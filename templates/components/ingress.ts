@@ -25,6 +25,16 @@ declare module '../../src/core/spec/component-settings.ts' {
 export const ingress = defineComponent('ingress', {
   schema,
   validate,
+  // Earlier releases accepted the field, so it cannot become an error.
+  advise: (_spec, { version }) =>
+    version === undefined
+      ? []
+      : [
+          {
+            what: '`components.ingress.version` has no effect, because this component installs nothing',
+            remedy: 'Remove it, and set the version of Traefik or Cilium instead',
+          },
+        ],
 })
 
 function validate(context: ValidationContext, settings: Settings): readonly FileProblem[] {

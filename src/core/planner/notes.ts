@@ -8,6 +8,7 @@ import { certificateNotes, expiredControlPlanes } from './certificates.ts'
 import { isClusterLost, isMember, isRepairOnly, type MachineView, type PlanContext } from '../planning/context.ts'
 import { pendingFixNotes } from './host-recipe.ts'
 import { unusedMirrorNotes } from './mirror-notes.ts'
+import { ifPresent } from '../base/observed.ts'
 import { getOwn } from '../base/records.ts'
 import { describeManualResize } from '../model/manual-resize.ts'
 import { listNames } from '../base/name-list.ts'
@@ -37,6 +38,7 @@ export function planNotes(context: PlanContext): readonly string[] {
     ),
     ...unreachableApiNotes(context),
     ...unreachableHostNotes(context),
+    ...changedLoginNotes(context),
     ...skippedNotes(context),
     ...hostNameNotes(context),
     ...platformNotes(context),
@@ -154,6 +156,22 @@ function unreachableHostNotes({ machines }: PlanContext): readonly string[] {
           `${list(silent)} did not respond to SSH. The run inspects each host before changing it, and stops if it finds another cluster`,
         ]),
   ]
+}
+
+/** A pull request is planned with facts from the old login, so nothing has tried the new one. */
+function changedLoginNotes({ machines }: PlanContext): readonly string[] {
+  return machines.flatMap(({ machine: { name }, target, host }) => {
+    const { login = target, hostKey } = ifPresent(host) ?? {}
+    const changes = [
+      ...(login.user === target.user ? [] : [`as ${target.user} instead of ${login.user}`]),
+      ...(login.port === target.port ? [] : [`on port ${target.port} instead of ${login.port}`]),
+      ...(target.hostKey.from === 'spec' && hostKey !== undefined && hostKey !== target.hostKey.key
+        ? ['expecting another host key']
+        : []),
+    ]
+    if (changes.length === 0) return []
+    return `The runner will log in to ${name} ${changes.join(', ')}. Slipway does not set that up on an existing machine, so do it there first`
+  })
 }
 
 /** A plan without steps lists no machines, so it would seem to cover these too. */

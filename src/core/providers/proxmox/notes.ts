@@ -6,6 +6,7 @@ import { accessNotes } from './access.ts'
 import { shortages } from './capacity.ts'
 import { iommuNotes, passthroughNotes } from './devices.ts'
 import { extraDiskNotes } from './disks.ts'
+import { locationNotes } from './location-notes.ts'
 import { uncheckedNameNotes } from './missing-names.ts'
 import { outageNotes } from './outage.ts'
 import { performanceNotes } from './performance.ts'
@@ -35,6 +36,7 @@ export function proxmoxNotes(context: PlanContext): readonly string[] {
           ]
         : []
     }),
+    ...inPlace.flatMap(locationNotes),
     ...inPlace.flatMap((view) => extraDiskNotes(context, view)),
     ...inPlace.flatMap(passthroughNotes),
     ...views.flatMap((view) => iommuNotes(context, view)),
