@@ -65,7 +65,7 @@ function readBack({ kubernetes, providers }: BuiltSpec, machine: Machine, { vm, 
       ...host!,
       login,
       os: { id: 'debian', version: '13', arch: 'amd64' },
-      ...(machine.kind === 'host' && { hostKey: machine.hostKey }),
+      hostKey: machine.kind === 'host' ? machine.hostKey : `ssh-ed25519 ${machine.name}`,
       ...(kubernetes.distribution === 'k3s' &&
         machine.role === 'control-plane' && {
           datastore: kubernetes.datastore,
