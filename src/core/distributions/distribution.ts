@@ -56,8 +56,7 @@ export interface Distribution<K extends Kubernetes = Kubernetes> {
   /** Plans what may bring an unreachable API back over SSH. The context has only the machines that were nodes. */
   planRepairs(context: PlanContext<K>, draft: PlanDraft): void
 
-  /** Absent if the distribution cannot move the endpoint of a running cluster. */
-  readonly endpoint?: EndpointRules<K>
+  readonly endpoint: EndpointRules<K>
   readonly certificates: CertificateRules
   readonly removal: RemovalRules<K>
 }

@@ -1,18 +1,15 @@
 import type { ProblemFields } from '../../base/problem.ts'
-import { distributionOf } from '../../distributions/index.ts'
 import { formatEndpoint } from '../../model/steps/endpoint.ts'
 import { isUnreachableMember, type PlanContext } from '../../planning/context.ts'
 import { endpointMove } from '../../planning/endpoint-move.ts'
-import { checkImmutable } from '../../planning/preflight-problems.ts'
 import { infrastructures } from '../../providers/index.ts'
 
 /** A node that misses a move loses the cluster with the old address, so even an optional one must be reachable. */
 export function checkEndpointMove(context: PlanContext): readonly ProblemFields[] {
-  const { spec, facts, machines, leaving } = context
+  const { facts, machines, leaving } = context
   const move = endpointMove(context)
   if (move === undefined) return []
   const to = formatEndpoint(move.to)
-  if (distributionOf(spec).endpoint === undefined) return checkImmutable(spec.name, 'endpoint', move.from[0], to)
   const isStopped = (name: string): boolean =>
     infrastructures.some((one) => one.instanceState(facts, name) === 'stopped')
   const problem = (name: string, remedy: string): ProblemFields => ({

@@ -33,8 +33,8 @@ export function planEndpointStart(context: PlanContext, draft: PlanDraft): void 
 /** Serves the new endpoint and moves the distribution's clients. The CNI follows as a component. */
 export function planEndpointMove(context: PlanContext, draft: PlanDraft): void {
   const move = endpointMove(context, draft)
+  if (move === undefined) return
   const rules = distributionOf(context.spec).endpoint
-  if (move === undefined || rules === undefined) return
   const { spec, machines, leaving } = context
   const { to, nodes, successor } = move
   for (const view of machines)
