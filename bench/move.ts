@@ -55,7 +55,7 @@ async function measure(mib: number): Promise<Record<'sshMs' | 'copyMs' | 'stepMs
   for (let round = 0; round < ROUNDS; round++) {
     await timed(sshMs, () => promisify(execFile)('bash', ['-o', 'pipefail', '-c', byHand]))
     rmSync(dirname(copy), { recursive: true })
-    const cluster = moveCluster({ ...hosts, remote: { ...hosts.remote, pipe } })
+    const cluster = moveCluster({ targetOf: hosts.targetOf, remote: { ...hosts.remote, pipe } })
     let peak = 0
     const sampler = setInterval(() => (peak = Math.max(peak, process.memoryUsage.rss())), SAMPLE_MS)
     await timed(stepMs, () => cluster.move()).finally(() => clearInterval(sampler))

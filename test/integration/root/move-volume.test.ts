@@ -38,7 +38,7 @@ async function site(user?: string, files = 'echo one > small') {
     await hosts.remote.pipe(from, to, options)
     hooks.afterCopy(hosts.local(to.target.machine, to.path))
   }
-  const cluster = moveCluster({ ...hosts, remote: { ...hosts.remote, pipe } })
+  const cluster = moveCluster({ targetOf: hosts.targetOf, remote: { ...hosts.remote, pipe } })
   const [source, copy] = [hosts.local('w-1', cluster.path), hosts.local('w-2', cluster.path)]
   mkdirSync(source, { recursive: true })
   shell(source, files)

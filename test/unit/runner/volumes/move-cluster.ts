@@ -166,7 +166,7 @@ export function moveCluster(real?: { readonly remote: Remote; targetOf(node: str
     uncordon: () => site.edit(site.find('Node', 'w-1'), { spec: { unschedulable: null } }),
     node: () => readVolume(site.volume(name)).node,
     /** Checks, applies and checks again, as the executor does. */
-    async move(from = 'w-1', to = 'w-2', change: Partial<Step<'move-volume'>> = {}) {
+    move: async (from = 'w-1', to = 'w-2', change: Partial<Step<'move-volume'>> = {}) => {
       const hosts = { from: host(from), to: host(to) }
       const step = {
         kind: 'move-volume',
