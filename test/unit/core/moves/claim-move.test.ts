@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest'
 import { blueprint } from '../../../../src/blueprint/blueprint.ts'
+import type { RunnerPolicy } from '../../../../src/core/model/runner-policy.ts'
 import { createPlanContext } from '../../../../src/core/planner/create-context.ts'
 import { type ClaimMove, planClaimMove } from '../../../../src/core/planner/moves/claim-move.ts'
+import { planDenials } from '../../../../src/core/policy/runner-denials.ts'
 import { homeSpec } from '../plan-spec.ts'
 import { pod, running, volume } from './cluster.ts'
 
@@ -37,4 +39,16 @@ test.each([
   ['another move than the interrupted one', { interrupted: 'w-2', to: 'cp-1' }, {}, 'volume.moving'],
 ])('rejects %s', async (_, request, nodes, code) => {
   await expect(stepsOf(request, [], nodes)).rejects.toMatchObject({ code })
+})
+
+test('`allow.hosts` must cover both ends of a move', async () => {
+  const facts = await running(home, { objects: [volume('data', 'w-1')] })
+  const request = { claim: 'apps/data', to: 'w-2', interrupted: undefined }
+  const plan = planClaimMove(createPlanContext(home, blueprint(home), facts), request)
+  const allow = { steps: 'all', impact: 'drain', hosts: [], destroys: 0 }
+  const policy = { clusters: ['*'], connections: {}, allow } as unknown as RunnerPolicy
+  const workers = home.machines.filter(({ role }) => role === 'worker')
+  expect(planDenials(plan, facts, undefined, policy)).toMatchObject(
+    workers.map(({ address }) => ({ setting: 'allow.hosts', value: address })),
+  )
 })
