@@ -8,7 +8,13 @@ import type { Distribution } from '../distribution.ts'
 import { agentTokenNotes } from './agent-token.ts'
 import { checkDatastore, checkImmutableSettings } from './immutable-settings.ts'
 import { joinStep, nodeInterface } from './join-step.ts'
-import { checkVirtualIpChange, k3sEndpoint, kubeVipNotes, planOutdatedEndpoints } from './plan-endpoint.ts'
+import {
+  checkEndpointStays,
+  checkVirtualIpChange,
+  k3sEndpoint,
+  kubeVipNotes,
+  planOutdatedEndpoints,
+} from './plan-endpoint.ts'
 import { planRepairs } from './plan-repairs.ts'
 import { checkNodeAddress, keyExpiryNotes, planTailnet } from './plan-tailnet.ts'
 import { k3sSpec } from './spec.ts'
@@ -30,7 +36,11 @@ export const k3s: Distribution<K3s> = {
     hasNvidiaRuntimeClass: true,
     ...(tailnet === undefined ? {} : { nodeMtu: TAILSCALE_MTU, vpnRange: tailnet.cidr }),
   }),
-  preflight: (context) => [...checkDatastore(context), ...checkVirtualIpChange(context)],
+  preflight: (context) => [
+    ...checkDatastore(context),
+    ...checkVirtualIpChange(context),
+    ...checkEndpointStays(context),
+  ],
   checkImmutableSettings,
   checkNodeAddress,
   notes: (context) => [...keyExpiryNotes(context), ...agentTokenNotes(context), ...kubeVipNotes(context)],

@@ -88,6 +88,20 @@ export function checkVirtualIpChange(context: PlanContext): readonly ProblemFiel
   ]
 }
 
+/** The common check goes by the Node's address, which on a tailnet is not the machine's address in the spec. */
+export function checkEndpointStays({ spec: { endpoint }, leaving }: PlanContext): readonly ProblemFields[] {
+  return leaving
+    .filter(({ node, target }) => target?.address === endpoint.host && node?.address !== endpoint.host)
+    .filter(({ node }) => node?.role === 'control-plane')
+    .map(({ name }) => ({
+      code: 'plan.endpoint-leaves',
+      what: `server "${name}" is not in the spec, but \`endpoint\` still names its address`,
+      where: name,
+      remedy: `Set \`endpoint\` to a load balancer or a remaining server in the same pull request, or add "${name}" back to the spec.`,
+      retry: 'later',
+    }))
+}
+
 /** K3s does not delete the objects of a manifest that was removed. */
 export function kubeVipNotes(context: PlanContext): readonly string[] {
   const [address] = context.spec.endpoint.keptBy === 'kube-vip' ? [] : virtualIps(context)

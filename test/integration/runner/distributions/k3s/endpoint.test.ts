@@ -152,6 +152,9 @@ test('on a tailnet, three servers behind a load balancer replace the only one', 
   const names = ['cp-2', 'cp-3', 'cp-4', 'w-1']
   const balanced = specWith(names, '{ address: 10.4.0.30, port: 8443, managedBy: external }')
 
+  const stale = specWith(names, '{ address: 10.4.0.11, managedBy: external }')
+  expect((await runner.plan(stale)).problems).toMatchObject([{ code: 'plan.endpoint-leaves', where: 'cp-1' }])
+
   // An agent that is switched forgets the servers that it knows.
   const made = await runner.plan(balanced)
   const switchAgent = async () =>
@@ -174,4 +177,9 @@ test('on a tailnet, three servers behind a load balancer replace the only one', 
   await hosts.runAsRoot('w-1', `sed -i s/10.4.0.30/10.4.0.31/ ${MEMBERSHIP}`)
   expect(await runner.apply(balanced)).toEqual(['switch-k3s-endpoint/w-1'])
   expect([restarts(site, 'w-1'), urls(site, names)]).toEqual([before + 1, ['https://10.4.0.30:8443']])
+
+  // One that starts with it has no cached servers, and is restarted once it is corrected.
+  await hosts.runAsRoot('w-1', `sed -i s/10.4.0.30/10.4.0.31/ ${MEMBERSHIP}; systemctl restart k3s-agent`)
+  await expect.poll(async () => (await runner.plan(balanced)).steps[0]?.step).toMatchObject({ restart: true })
+  expect(await runner.apply(balanced)).toEqual(['switch-k3s-endpoint/w-1'])
 })
