@@ -188,10 +188,9 @@ export function alreadyFailingNote(
   failed: readonly RolloutOrigin[],
   prefix: PullRequestPrefix,
 ): string {
-  const cause =
-    failed.length === 0
-      ? 'Its GitOps engine cannot apply the default branch.'
-      : `The rollout of ${some(failed, markdown(prefix, publicDisclosure({})).origin)} has failed.`
+  const origins = some(failed, markdown(prefix, publicDisclosure({})).origin)
+  const rollouts = failed.length === 1 ? `rollout of ${origins} has` : `rollouts of ${origins} have`
+  const cause = failed.length === 0 ? 'Its GitOps engine cannot apply the default branch.' : `The ${rollouts} failed.`
   return `> ⚠ **${inlineCode(cluster)} is already failing.** ${cause} See \`slipway status ${cluster}\`.`
 }
 
