@@ -13,9 +13,10 @@ export interface DatabaseClient {
 }
 
 /** Connects like `sslmode=verify-ca`: the server's certificate names its Services, but not its `host`. */
-export async function connectPostgresql(host: string, ca: string, password: string): Promise<Client> {
+export async function connectPostgresql(host: string, ca: string, password: string, port = 5432): Promise<Client> {
   const client = new Client({
     host,
+    port,
     user: 'app',
     database: 'app',
     password,
@@ -29,9 +30,9 @@ export async function connectPostgresql(host: string, ca: string, password: stri
   return client
 }
 
-export function postgresqlClient(host: string, ca: string): DatabaseClient {
+export function postgresqlClient(host: string, ca: string, port?: number): DatabaseClient {
   const query = async (password: string, sql: string): Promise<readonly { readonly value: number }[]> => {
-    const client = await connectPostgresql(host, ca, password)
+    const client = await connectPostgresql(host, ca, password, port)
     try {
       return (await client.query<{ value: number }>(sql)).rows
     } finally {

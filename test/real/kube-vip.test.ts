@@ -1,5 +1,4 @@
 import { readdirSync } from 'node:fs'
-import { get } from 'node:https'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
@@ -13,25 +12,13 @@ import { verifyCluster } from './component-cluster.ts'
 import { FILE, REPOSITORY, type RealEnvironment, realEnvironment } from './environment.ts'
 import { missingSoftware, programImage } from './supplied-software.ts'
 import { skipWithout } from './prerequisites.ts'
+import { isApiReady, watchApi } from './replacement-story.ts'
 
 const [FROM, TO] = ['1.35.4', '1.36.3'] as const
 const missing =
   missingForLab() ?? missingForArtifacts() ?? missingForCi(kubernetes(FROM)) ?? missingSoftware('kube-vip')
 const PLANES = ['cp-1', 'cp-2', 'cp-3']
 const KUBECTL = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
-const PROBE_INTERVAL_MS = 250
-const PROBE_TIMEOUT_MS = 2_000
-
-/** Resolves to whether an API server is ready at this address. */
-function probe(host: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const options = { agent: false, rejectUnauthorized: false, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }
-    get(`https://${host}:6443/readyz`, options, (response) => resolve(response.resume().statusCode === 200)).once(
-      'error',
-      () => resolve(false),
-    )
-  })
-}
 
 describe('control planes behind kube-vip', skipWithout(missing), () => {
   let site: RealEnvironment
@@ -72,23 +59,13 @@ describe('control planes behind kube-vip', skipWithout(missing), () => {
     expect(found).toEqual([expect.not.stringContaining('wan0')])
     return found[0]!.split(' ')[0]!
   }
-  const untilReady = () => site.until('the API', async () => (await probe(vip)) || undefined)
+  const untilReady = () => site.until('the API', async () => (await isApiReady(vip)) || undefined)
   /** Reports the longest time without a ready API at the virtual IP. */
   const reportGap = async (event: string, action: () => Promise<void>): Promise<void> => {
-    let [last, gap] = [performance.now(), 0]
-    const heard = (): void => {
-      gap = Math.max(gap, performance.now() - last)
-      last = performance.now()
-    }
-    const timer = setInterval(() => void probe(vip).then((ready) => ready && heard()), PROBE_INTERVAL_MS)
-    try {
-      await action()
-      await untilReady()
-      heard()
-    } finally {
-      clearInterval(timer)
-    }
-    console.log(`${event}: the longest gap was ${(gap / 1_000).toFixed(1)} s`)
+    using api = watchApi(vip)
+    await action()
+    await untilReady()
+    console.log(`${event}: the longest gap was ${api.longestGapSeconds()} s`)
   }
 
   beforeAll(async () => {
@@ -121,7 +98,7 @@ describe('control planes behind kube-vip', skipWithout(missing), () => {
     expect(next).not.toBe(lost)
     console.log(await hosts.host(next).run('cat /var/log/pods/*_kube-vip-*/kube-vip/*.log | tail -n 20'))
     hosts.host(lost).powerOn()
-    await site.until(`${lost} to return`, async () => (await probe(hosts.host(lost).address)) || undefined)
+    await site.until(`${lost} to return`, async () => (await isApiReady(hosts.host(lost).address)) || undefined)
     await holder()
   })
 
