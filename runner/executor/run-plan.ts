@@ -108,18 +108,14 @@ export async function runPlan<Lan>(input: RunInput<Lan>): Promise<RunOutcome> {
   for (;;) {
     if (failed.length === 0 && fatal === undefined && !isEnding()) {
       for (const planned of waiting.values()) {
-        if (planned.machine === undefined || !away.has(planned.machine)) continue
-        waiting.delete(planned.id)
-        done.add(planned.id)
-        input.emit({ kind: 'step-done', step: planned.id, outcome: 'away', tookMs: 0 })
-      }
-      for (const planned of waiting.values()) {
         if (running.size >= MAX_PARALLEL) break
-        if (
-          planned.after.every((id) => done.has(id)) &&
-          planned.uses.every((name) => (inUse.get(name) ?? 0) < limitOf(name))
-        )
-          start(planned)
+        // A skipped step waits too, because its dependents may name only it, and rely on what comes before it.
+        if (!planned.after.every((id) => done.has(id))) continue
+        if (planned.machine !== undefined && away.has(planned.machine)) {
+          waiting.delete(planned.id)
+          done.add(planned.id)
+          input.emit({ kind: 'step-done', step: planned.id, outcome: 'away', tookMs: 0 })
+        } else if (planned.uses.every((name) => (inUse.get(name) ?? 0) < limitOf(name))) start(planned)
       }
     }
     if (running.size === 0) break

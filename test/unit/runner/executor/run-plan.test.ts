@@ -330,6 +330,20 @@ describe('an optional machine', () => {
     expect(events.filter((event) => event.kind === 'step-started').map((event) => event.step)).toEqual(['start-vm/w-1'])
   })
 
+  test('keeps the order of the steps before and after its own', async () => {
+    const events: RunEventBody[] = []
+    const away = new Set(['laptop'])
+    const p = plan(on('w-1', 'w-1'), on('laptop', 'laptop', ['w-1']), on('w-2', 'w-2', ['laptop']))
+    await run(p, world().actions, { events, optional: away, away })
+    expect(events.flatMap((event) => ('step' in event ? `${event.kind} ${event.step}` : []))).toEqual([
+      'step-started start-vm/w-1',
+      'step-done start-vm/w-1',
+      'step-done start-vm/laptop',
+      'step-started start-vm/w-2',
+      'step-done start-vm/w-2',
+    ])
+  })
+
   test('stops the run on other errors, as does an offline required machine', async () => {
     const wrong = world({
       apply: async () => {
