@@ -1,5 +1,6 @@
 import { isRecord } from '../../src/core/base/records.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
+import { hasTerminated } from '../../src/core/model/conditions.ts'
 import { isUnreachable, toleratesTaint } from '../../src/core/health/nodes.ts'
 import { Problem } from '../../src/core/base/problem.ts'
 import type { Action } from '../executor/action.ts'
@@ -7,7 +8,7 @@ import type { KubeApi } from '../clients/kube-api.ts'
 import type { Lan } from '../lan/lan.ts'
 import { admitNewMachines } from '../host/firewall/admit.ts'
 import { type Blocker, describeWait, drainProblem, evictPods, nameOf } from './drain-blockers.ts'
-import { DRAINED_ANNOTATION } from './node-mark.ts'
+import { DRAINED_ANNOTATION, isCordonedForMove } from './node-mark.ts'
 import { rebootGate } from '../host/reboot-gate.ts'
 import { awaitHealthyVolumes } from './volume-gate.ts'
 import { pending, waitFor } from '../clients/wait-for.ts'
@@ -31,13 +32,14 @@ export const drainNode: Action<'drain-node', Lan> = {
     assertNoUnmanagedPods(node, await evictablePods(kube, node))
     await awaitHealthyVolumes(step.node, step.timeoutSeconds, lan, context)
     await admitNewMachines(step, lan, context)
-    // The next steps take the node down. Check quorum now, so that a control plane is not drained for nothing.
-    if (!isCordoned(node)) await rebootGate(step.node, lan, context)
-    if (!isCordoned(node))
+    if (!isCordoned(node) || isCordonedForMove(node)) {
+      // The next steps take the node down. Check quorum now, so that a control plane is not drained for nothing.
+      await rebootGate(step.node, lan, context)
       await kube.patch(ref, {
         metadata: { annotations: { [DRAINED_ANNOTATION]: 'yes' } },
         spec: { unschedulable: true },
       })
+    }
     const initialPods = new Set((await evictablePods(kube, node)).map(uidOf))
     const evictRemaining = async (): Promise<readonly Blocker[]> => {
       const now = await kube.get(ref)
@@ -116,13 +118,11 @@ async function evictablePods(kube: KubeApi, node: KubeObject): Promise<readonly 
   const pods = await kube.list('v1', 'Pod', { fieldSelector: `spec.nodeName=${node.metadata.name}` })
   return pods.filter((pod) => {
     const metadata = metadataOf(pod)
-    const phase = isRecord(pod['status']) ? pod['status']['phase'] : undefined
     return (
       !(unreachable && metadata.deletionTimestamp !== undefined) &&
       metadata.annotations?.['kubernetes.io/config.mirror'] === undefined &&
       metadata.ownerReferences?.some(({ kind }) => kind === 'DaemonSet' || kind === 'Node') !== true &&
-      phase !== 'Succeeded' &&
-      phase !== 'Failed'
+      !hasTerminated(pod)
     )
   })
 }

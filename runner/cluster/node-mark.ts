@@ -1,15 +1,26 @@
 import { isRecord, valueAt } from '../../src/core/base/records.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
+import type { KubeApi } from '../clients/kube-api.ts'
 import type { ClusterLan } from '../lan/lan.ts'
 
 const OWNER_ANNOTATION = 'slipway.dev/owner'
 /** Set on nodes that Slipway cordoned. Only those are uncordoned again. */
 export const DRAINED_ANNOTATION = 'slipway.dev/drained'
+/** The value of that annotation if the node was cordoned only to move volumes. */
+export const FOR_MOVE = 'move'
 const LEAVING_ANNOTATION = 'slipway.dev/leaving'
 /** Makes K3s on another server remove the node's etcd member. K3s clears it when the node rejoins. */
 export const K3S_REMOVE_MEMBER_ANNOTATION = 'etcd.k3s.cattle.io/remove'
 /** Maximum length of a label or taint name. Kubernetes allows 317 characters. */
 const MAX_NAME = 320
+
+export function getNode(kube: KubeApi, name: string): Promise<KubeObject | undefined> {
+  return kube.get({ apiVersion: 'v1', kind: 'Node', name })
+}
+
+export function isCordonedForMove(node: KubeObject | undefined): boolean {
+  return node?.metadata.annotations?.[DRAINED_ANNOTATION] === FOR_MOVE
+}
 
 /**
  * True if Slipway may remove the node. Any Slipway annotation counts, because older nodes lack the owner annotation.

@@ -3,10 +3,11 @@ import * as z from 'zod'
 import { digest } from '../../../src/core/base/canonical.ts'
 import { tryJson } from '../../../src/core/base/json.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
-import { conditionOf } from '../../../src/core/model/conditions.ts'
+import { isReady } from '../../../src/core/model/conditions.ts'
 import { Move } from '../../../src/core/volumes/move.ts'
 import type { KubeApi } from '../../clients/kube-api.ts'
 import { readRecord, writeRecord } from '../gitops/record.ts'
+import { getNode } from '../node-mark.ts'
 
 const MOVE_PREFIX = 'volumes.move.'
 const LEFTOVER_PREFIX = 'volumes.leftover.'
@@ -47,8 +48,7 @@ export function leftoverEntry(leftover: Leftover, change: 'set' | 'remove'): Ent
  */
 export async function assertNoVolumeInTransit(kube: KubeApi, name: string): Promise<void> {
   const move = movesIn(await readRecord(kube)).find(({ from, to }) => from === name || to === name)
-  const node = move && (await kube.get({ apiVersion: 'v1', kind: 'Node', name }))
-  if (move === undefined || conditionOf(node, 'Ready')?.status !== 'True') return
+  if (move === undefined || !isReady(await getNode(kube, name))) return
   throw new Problem({
     code: 'volume.moving',
     what: `${name} cannot be removed: the move of ${move.volume} from ${move.from} to ${move.to} is unfinished`,

@@ -2,6 +2,7 @@ import { Problem } from '../../../src/core/base/problem.ts'
 import type { Action } from '../../executor/action.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { assertEtcdSurvivesRemoval } from '../../cluster/etcd-gate.ts'
+import { assertNoVolumeLeftBehind } from '../../cluster/volumes/left-behind.ts'
 import type { ProxmoxVm } from './api.ts'
 import { ownedDisks } from './disk.ts'
 import { hasOwnerMark, ownedVm, unlockedVm, vmPath } from './owned-vm.ts'
@@ -34,6 +35,8 @@ export const destroyVm: Action<'destroy-vm', Lan> = {
         remedy: `To allow its removal, run \`qm set ${step.vmid} --protection 0\`.`,
         retry: 'later',
       })
+    if (lan.spec.lifecycle !== 'destroy' && lan.keys.kubeconfig() !== undefined)
+      await assertNoVolumeLeftBehind(await lan.kube(), lan.spec, step.machine, 'destroy')
     await assertEtcdSurvivesRemoval(step.machine, lan, context)
     if (found.running) await shutDown(api, found, SHUTDOWN_S, lan, context)
     // Check again after the shutdown, because a VM without the marker must never be deleted.

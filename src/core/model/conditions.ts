@@ -26,6 +26,15 @@ export function conditionOf(object: KubeObject | undefined, type: string): Condi
   return { type, status: text(found['status']), reason: text(found['reason']), message: text(found['message']) }
 }
 
+/** For a pod, a Node, or any other object with the condition `Ready`. */
+export function isReady(object: KubeObject | undefined): boolean {
+  return conditionOf(object, 'Ready')?.status === 'True'
+}
+
+export function hasTerminated(pod: KubeObject): boolean {
+  return ['Succeeded', 'Failed'].includes(text(statusOf(pod)['phase']))
+}
+
 /** Truncates a controller's message and marks the cut with an ellipsis. */
 export function shortMessage(message: string): string {
   const flat = message.trim()

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
-import { Problem } from '../../../../src/core/base/problem.ts'
-import { conditionOf } from '../../../../src/core/model/conditions.ts'
+import { isProblem, Problem } from '../../../../src/core/base/problem.ts'
+import { isReady } from '../../../../src/core/model/conditions.ts'
 import type { Step } from '../../../../src/core/model/step.ts'
 import { directoryOf, isBeingDeleted, type Move } from '../../../../src/core/volumes/move.ts'
 import { readVolume, type Volume } from '../../../../src/core/volumes/objects.ts'
@@ -11,6 +11,7 @@ import type { Action } from '../../../executor/action.ts'
 import type { Lan } from '../../../lan/lan.ts'
 import { isCordoned } from '../../drain-node.ts'
 import { writeRecord } from '../../gitops/record.ts'
+import { getNode } from '../../node-mark.ts'
 import { leftoverEntry, moveEntry, readMove } from '../journal.ts'
 import { patchVolume, readVolumeState } from '../state.ts'
 import {
@@ -40,6 +41,7 @@ export const moveVolume: Action<'move-volume', Lan> = {
   },
   async apply(step, lan, context) {
     const cluster = { kube: await lan.kube(), clock: lan.clock, context }
+    await verifyAgain(cluster, step, lan)
     await reconcileMove(cluster, step.volume, step.to.node)
     const volume = await volumeToMove(cluster.kube, step)
     if (volume === undefined) return await abandonMove(cluster, step.volume)
@@ -55,8 +57,31 @@ export const moveVolume: Action<'move-volume', Lan> = {
       throw error
     })
     await deleteVolumeObject(cluster, move)
+    if (!(await isNodeCordoned(cluster.kube, step.from.node))) await verifyAgain(cluster, step, lan)
     await reconcileMove(cluster, step.volume, step.to.node)
   },
+}
+
+/**
+ * A copy's verification precedes the deletion of the PersistentVolume, so after an uncordon or an interruption it may no
+ * longer hold. No pod can start while the object is gone, which makes this comparison final. If it fails, the object
+ * returns to the source. If the source is down, the copy is all there is.
+ */
+async function verifyAgain({ kube, context }: Cluster, { volume, from, to }: MoveStep, lan: Lan): Promise<void> {
+  const move = await readMove(kube, volume)
+  if (move?.object === undefined || move.verified !== true || move.shared === true) return
+  if ((await getVolumeObject(kube, volume)) !== undefined || !isReady(await getNode(kube, from.node))) return
+  const source = readVolume(move.object)
+  const isSame = (): Promise<boolean> =>
+    differences({ lan, context, volume, path: directoryOf(source), from, to }, 'checksum').then(
+      (different) => different.length === 0,
+      (error: unknown) => {
+        if (isProblem(error, 'volume.directory')) return false
+        throw error
+      },
+    )
+  if ((await writersOn(kube, from.node, source)).length > 0 || !(await isSame()))
+    await writeRecord(kube, moveEntry({ ...move, verified: undefined }, 'set'))
 }
 
 /** `undefined` if the volume has arrived, or has no data to save. */
@@ -120,8 +145,8 @@ async function copyVolume(cluster: Cluster, step: MoveStep, volume: Volume, copy
 async function assertMovable({ kube, clock, context }: Cluster, step: MoveStep, volume: Volume): Promise<void> {
   const { from, to } = step
   await waitFor(clock, { ...context, withinMs: step.timeoutSeconds * 1_000 }, async () => {
-    const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name: to.node })
-    const takesPods = node !== undefined && conditionOf(node, 'Ready')?.status === 'True' && !isCordoned(node)
+    const node = await getNode(kube, to.node)
+    const takesPods = node !== undefined && isReady(node) && !isCordoned(node)
     return takesPods ? undefined : pending(`waiting for ${to.node} to be Ready and schedulable`)
   })
   const { volumes } = await readVolumeState(kube)
@@ -135,7 +160,7 @@ async function assertMovable({ kube, clock, context }: Cluster, step: MoveStep, 
       next: 'apply',
       retry: 'later',
     })
-  const source = await kube.get({ apiVersion: 'v1', kind: 'Node', name: from.node })
+  const source = await getNode(kube, from.node)
   if (source === undefined) throw changedProblem(step, `${from.node} is not a node of the cluster`)
   await assertEvictable(kube, source, volume)
 }

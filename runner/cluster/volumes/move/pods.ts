@@ -1,7 +1,8 @@
 // Keeps a volume's pods off its node. Their successors stay Pending, so nothing has to be scaled or suspended.
 import { Problem } from '../../../../src/core/base/problem.ts'
-import { textAt } from '../../../../src/core/base/records.ts'
+import { textAt, valueAt } from '../../../../src/core/base/records.ts'
 import type { KubeObject } from '../../../../src/core/model/component.ts'
+import { hasTerminated } from '../../../../src/core/model/conditions.ts'
 import type { Step } from '../../../../src/core/model/step.ts'
 import { type Claim, readClaim, type Volume } from '../../../../src/core/volumes/objects.ts'
 import { mounts } from '../../../../src/core/volumes/restore.ts'
@@ -12,12 +13,10 @@ import { pending, waitFor } from '../../../clients/wait-for.ts'
 import type { ActionContext } from '../../../executor/action.ts'
 import { type Blocker, describeWait, drainProblem, evictPods, nameOf } from '../../drain-blockers.ts'
 import { assertNoUnmanagedPods, isCordoned, toleratesCordon } from '../../drain-node.ts'
-import { DRAINED_ANNOTATION } from '../../node-mark.ts'
+import { DRAINED_ANNOTATION, FOR_MOVE, getNode, isCordonedForMove } from '../../node-mark.ts'
 import { uncordon } from '../../uncordon-node.ts'
 import { unlessChanged } from '../state.ts'
 
-/** The value of the node's annotation if it was cordoned only for moves. */
-const FOR_MOVE = 'move'
 const SUCCESSOR_WITHIN_MS = 30_000
 export const POLL_MS = 500
 
@@ -42,7 +41,7 @@ export async function writersOn(kube: KubeApi, node: string, volume: Volume): Pr
   const pods = await kube.list('v1', 'Pod', { fieldSelector: `spec.nodeName=${node}` })
   return pods.filter(
     (pod) =>
-      !['Succeeded', 'Failed'].includes(textAt(pod, 'status', 'phase')) &&
+      !hasTerminated(pod) &&
       ((claim !== undefined && mounts(pod, claim)) || mountingPod(volume.storage, [pod]) !== undefined),
   )
 }
@@ -51,6 +50,7 @@ export async function writersOn(kube: KubeApi, node: string, volume: Volume): Pr
 export async function assertEvictable(kube: KubeApi, node: KubeObject, volume: Volume): Promise<void> {
   const pods = await writersOn(kube, node.metadata.name, volume)
   assertNoUnmanagedPods(node, pods)
+  await assertClaimSurvives(kube, volume)
   const pinned = pods.find((pod) => toleratesCordon(pod) || mountingPod(volume.storage, [pod]) !== undefined)
   if (pinned === undefined) return
   const why = toleratesCordon(pinned) ? 'tolerates a cordon' : 'mounts its directory as a host path'
@@ -58,6 +58,27 @@ export async function assertEvictable(kube: KubeApi, node: KubeObject, volume: V
     code: 'volume.in-use',
     what: `${volume.name} cannot move from ${node.metadata.name}: the pod ${nameOf(pinned)} ${why}`,
     remedy: "Stop the pod's workload until the volume has moved.",
+    next: 'apply',
+    retry: 'later',
+  })
+}
+
+/**
+ * In a maintenance window without `reusePVC`, CloudNativePG deletes an unschedulable pod together with its claims.
+ * @see cloudnative-pg, `processUnschedulableInstances`
+ */
+async function assertClaimSurvives(kube: KubeApi, volume: Volume): Promise<void> {
+  const claim = await claimUsing(kube, volume)
+  const [owner, name = ''] = claim?.template.operator?.split('/') ?? []
+  if (claim === undefined || owner !== 'Cluster.postgresql.cnpg.io') return
+  const { namespace } = claim
+  const database = await kube.get({ apiVersion: 'postgresql.cnpg.io/v1', kind: 'Cluster', namespace, name })
+  const window = valueAt(database, 'spec', 'nodeMaintenanceWindow')
+  if (valueAt(window, 'inProgress') !== true || valueAt(window, 'reusePVC') !== false) return
+  throw new Problem({
+    code: 'volume.in-use',
+    what: `${volume.name} cannot move: CloudNativePG would delete its claim while the pod is Pending`,
+    remedy: `Set \`nodeMaintenanceWindow.reusePVC: true\` in the Cluster ${namespace}/${name}, or end its maintenance window.`,
     next: 'apply',
     retry: 'later',
   })
@@ -108,18 +129,17 @@ export async function awaitSuccessor({ kube, clock, context }: Cluster, volume: 
 }
 
 export async function isNodeCordoned(kube: KubeApi, name: string): Promise<boolean> {
-  const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name })
+  const node = await getNode(kube, name)
   return node !== undefined && isCordoned(node)
 }
 
 /** The node that a move has cordoned, and that nothing has uncordoned since. */
 export async function cordonedForMove(kube: KubeApi): Promise<string | undefined> {
   const nodes = await kube.list('v1', 'Node')
-  return nodes.find(({ metadata }) => metadata.annotations?.[DRAINED_ANNOTATION] === FOR_MOVE)?.metadata.name
+  return nodes.find(isCordonedForMove)?.metadata.name
 }
 
 /** Lifts the cordon, unless the user or a drain had set it. */
 export async function liftCordon(kube: KubeApi, name: string): Promise<void> {
-  const node = await kube.get({ apiVersion: 'v1', kind: 'Node', name })
-  if (node?.metadata.annotations?.[DRAINED_ANNOTATION] === FOR_MOVE) await uncordon(kube, name)
+  if (isCordonedForMove(await getNode(kube, name))) await uncordon(kube, name)
 }

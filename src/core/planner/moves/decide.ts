@@ -35,9 +35,13 @@ export function withVolumeMoves(
     ...checkInterrupted(context, local),
   ]
   if (obstacles.length > 0) return { context, problems: obstacles }
-  const resumed = context.machines.map(({ machine: { name }, rebuilt }) => ({
+  // A node whose removal was reverted joins again, but still has its data, and cannot be removed during a move.
+  const resumed = context.machines.map(({ machine: { name }, rebuilt, node: source }) => ({
     machine: { name },
-    moving: rebuilt ? [] : local.volumes.filter(({ node, movingTo }) => node === name && movingTo !== undefined),
+    moving:
+      rebuilt && source?.ready !== true
+        ? []
+        : local.volumes.filter(({ node, movingTo }) => node === name && movingTo !== undefined),
   }))
   const requests = [...resumed, ...fates].flatMap(({ machine, moving }) =>
     groupByPod(moving, local.pods).map((group) => {
@@ -117,14 +121,14 @@ function checkSource(leaving: LeavingMachine, moving: readonly MovableVolume[]):
 }
 
 /** The destination of an interrupted move may already hold the only current copy. */
-function checkInterrupted({ leaving }: PlanContext, { volumes }: LocalPathFacts): readonly ProblemFields[] {
+function checkInterrupted({ spec, leaving }: PlanContext, { volumes }: LocalPathFacts): readonly ProblemFields[] {
   return volumes
     .filter(({ movingTo }) => leaving.some(({ name }) => name === movingTo))
     .map((volume) => ({
       code: 'plan.volume-moving',
       what: `cannot remove ${volume.movingTo}: the move of ${labelOf(volume)} to it was interrupted`,
       where: volume.movingTo ?? '',
-      remedy: `Keep ${volume.movingTo} in the spec until a run has completed the move, and remove it afterwards.`,
+      remedy: `Keep ${volume.movingTo} in the spec until a run has completed the move, and remove it afterwards. If it is lost, run \`slipway volumes move ${spec.name} ${labelOf(volume)} --cancel\`.`,
       retry: 'later',
     }))
 }

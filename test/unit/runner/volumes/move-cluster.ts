@@ -142,7 +142,7 @@ export function moveCluster(real?: { readonly remote: Remote; targetOf(node: str
 
   const clock = { now: site.clock.now, sleep: async (ms: number) => site.advance(ms) }
   const machines = ['w-1', 'w-2'].map((node) => ({ name: node, kind: 'host', address: '192.0.2.1' }))
-  const spec = { name: 'home', machines }
+  const spec = { name: 'home', machines, repository: { sshUrl: 'git@example.org:ada/home.git' } }
   const lan = { spec, kube: async () => kube, remote: real?.remote ?? remote, clock, fence: 1 } as unknown as Lan
   const context = { signal: new AbortController().signal, progress: () => undefined, deadline: Infinity }
   const host = (node: string) => ({

@@ -1,8 +1,12 @@
 import { describe, expect, test } from 'vitest'
+import { drainNode } from '../../../../runner/cluster/drain-node.ts'
 import { assertNoVolumeInTransit, forgetVolumesOn } from '../../../../runner/cluster/volumes/journal.ts'
+import { assertNoVolumeLeftBehind } from '../../../../runner/cluster/volumes/left-behind.ts'
 import { deleteLeftover, listLeftovers } from '../../../../runner/cluster/volumes/move/leftovers.ts'
+import { cordonedForMove } from '../../../../runner/cluster/volumes/move/pods.ts'
 import { abandonMove } from '../../../../runner/cluster/volumes/move/rebind.ts'
 import { readVolumeState } from '../../../../runner/cluster/volumes/state.ts'
+import type { Lan } from '../../../../runner/lan/lan.ts'
 import { listVolumes } from '../../../../runner/workflows/volumes.ts'
 import { volumesText } from '../../../../src/cli/output/volumes.ts'
 import { readVolume } from '../../../../src/core/volumes/objects.ts'
@@ -114,6 +118,80 @@ test('returns the object to the source if a pod started there just before it was
   await expectRunningOn(cluster, 'w-2')
 })
 
+describe('a verified copy is not bound', () => {
+  /** A pod such as a Job starts on the uncordoned source, writes, and is gone again. */
+  const writeAndEnd = ({ disks, path, world }: Cluster): void => {
+    world.written.push(world.written.length)
+    disks['w-1']!.set(path, [...world.written])
+  }
+
+  test('if the source was uncordoned and written to just before the object was deleted', async () => {
+    const cluster = moveCluster()
+    cluster.world.hasApp = false
+    once(cluster, 'delete PersistentVolume', () => [cluster.uncordon(), writeAndEnd(cluster)])
+    await cluster.move()
+    cluster.world.hasApp = true
+    await cluster.move()
+    await expectRunningOn(cluster, 'w-2')
+  })
+
+  test.each<[string, (cluster: Cluster) => unknown]>([
+    ['the source has changed', writeAndEnd],
+    ['the destination has lost it', ({ disks }) => disks['w-2']!.clear()],
+  ])('after an interruption if %s', async (_, effect) => {
+    const cluster = moveCluster()
+    await killAt(cluster, 'create PersistentVolume')
+    effect(cluster)
+    await cluster.move()
+    await expectRunningOn(cluster, 'w-2')
+  })
+})
+
+test('binds a verified copy without its source, if that is down', async () => {
+  const cluster = moveCluster()
+  await killAt(cluster, 'create PersistentVolume')
+  cluster.site.addNode('w-1', 'Unknown')
+  delete cluster.disks['w-1']
+  await cluster.move()
+  await expectRunningOn(cluster, 'w-2')
+})
+
+test('a drain after a move checks quorum, and takes the cordon over', async () => {
+  const { move, lan, cluster, site } = moveCluster()
+  await move()
+  const asked: string[] = []
+  const controlPlanes = {
+    ...lan,
+    spec: { ...lan.spec, machines: lan.spec.machines.map((one) => ({ ...one, role: 'control-plane' })) },
+    keys: { kubeconfig: () => '' },
+    distribution: { etcd: { assertQuorumWithout: (name: string) => asked.push(name) } },
+  } as unknown as Lan
+  site.remove(site.find('Pod', 'app', 'shop'))
+  await drainNode.apply(
+    { kind: 'drain-node', cluster: 'home', node: 'w-1', timeoutSeconds: 10 },
+    controlPlanes,
+    cluster.context,
+  )
+  expect([asked, await cordonedForMove(cluster.kube)]).toEqual([['w-1'], undefined])
+})
+
+test('a machine whose volume did not move is not removed while it is Ready, and never destroyed', async () => {
+  const { site, name, kube, lan, move } = moveCluster()
+  site.edit(site.volume(name), {
+    metadata: { annotations: { 'pv.kubernetes.io/provisioned-by': 'slipway.dev/local-path' } },
+  })
+  const spec = { ...lan.spec, machines: lan.spec.machines.slice(1) }
+  const refused = { code: 'volume.left-behind' }
+  await expect(assertNoVolumeLeftBehind(kube, spec, 'w-1')).rejects.toMatchObject(refused)
+  site.addNode('w-1', 'Unknown')
+  await assertNoVolumeLeftBehind(kube, spec, 'w-1')
+  await expect(assertNoVolumeLeftBehind(kube, spec, 'w-1', 'destroy')).rejects.toMatchObject(refused)
+  await assertNoVolumeLeftBehind(kube, { ...spec, discardVolumes: { 'w-1': 'all' } }, 'w-1', 'destroy')
+  site.addNode('w-1')
+  await move()
+  await assertNoVolumeLeftBehind(kube, spec, 'w-1', 'destroy')
+})
+
 describe('stops, and lets the app run where it was', () => {
   const staging = ({ disks }: Cluster) => [...disks['w-2']!.keys()][0]!
   const writeBehindKubernetes = ({ disks, path, world }: Cluster) => {
@@ -162,6 +240,16 @@ test.each<[string, string, (cluster: Cluster) => unknown]>([
     'kube.drain-unmanaged',
     ({ site, pod }) => site.edit(pod(), { metadata: { ownerReferences: [] } }),
   ],
+  [
+    'a database whose operator would delete the claim of a Pending pod',
+    'volume.in-use',
+    ({ site }) => {
+      const owner = { apiVersion: 'postgresql.cnpg.io/v1', kind: 'Cluster' }
+      site.edit(site.claim('data'), { metadata: { ownerReferences: [{ ...owner, name: 'db', controller: true }] } })
+      const spec = { nodeMaintenanceWindow: { inProgress: true, reusePVC: false } }
+      site.store({ ...owner, metadata: { name: 'db', namespace: 'shop' }, spec })
+    },
+  ],
   ['a destination that is not Ready', 'engine.timeout', ({ site }) => site.addNode('w-2', 'False')],
   [
     'another volume in the same directory',
@@ -198,6 +286,22 @@ test('a move back sets the old directory aside, and the one in use cannot be del
     ['w-2', false],
   ])
   await expect(deleteLeftover(lan, outdated!, cluster.cluster.context)).rejects.toMatchObject({ code: 'volume.in-use' })
+})
+
+test('deletes an outdated copy and its record, unless a pod mounts it or its machine is not in the spec', async () => {
+  const cluster = moveCluster()
+  const { kube, lan, site, disks, path } = cluster
+  await cluster.move()
+  const [outdated] = await listLeftovers(kube)
+  const clean = (change = {}) => deleteLeftover({ ...lan, ...change }, outdated!, cluster.cluster.context)
+  await expect(clean({ spec: { ...lan.spec, machines: [] } })).rejects.toMatchObject({ code: 'volume.in-use' })
+  site.addPod('reader', 'none', { nodeName: 'w-1', volumes: [{ name: 'old', hostPath: { path } }] })
+  await expect(clean()).rejects.toMatchObject({ code: 'volume.in-use' })
+  expect(disks['w-1']!.has(path)).toBe(true)
+  site.remove(site.find('Pod', 'reader', 'shop'))
+  await clean()
+  expect([disks['w-1']!.has(path), await listLeftovers(kube)]).toEqual([false, []])
+  await expectRunningOn(cluster, 'w-2')
 })
 
 describe('retention', () => {
