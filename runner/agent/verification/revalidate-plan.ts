@@ -38,7 +38,9 @@ export function revalidatePlan(
     return { refusal: outageChanged(`the API of ${spec.name} is unreachable, so its control plane cannot be replaced`) }
   // A run may itself have stopped the API before it was interrupted, so it is compared with more than the repairs.
   const { lastSeen: _, ...current } = observed
-  const fresh = planCluster(spec, blueprint, plan.repairsOnly === true ? observed : current, plan.moves)
+  const fresh = planCluster(spec, blueprint, plan.repairsOnly === true ? observed : current, {
+    reviewedMoves: plan.moves,
+  })
   // The repairs were made before an interruption, and the last step waits for the API.
   if (fresh.problems.some(({ code }) => code === API_UNREACHABLE)) return { plan, notes: [] }
   const second = fresh.plan === undefined ? undefined : secondCluster(plan, fresh.plan, observed)

@@ -92,7 +92,9 @@ export async function restoreBackup(request: RestoreBackupRequest, ui: RestoreUi
   return await withLan(config, spec, { fence: lock.fence, repository }, async (lan, access): Promise<RestoreResult> => {
     const observed = await access.gather(spec, lan)
     const resolved = withBackupVersion(lan.spec, contents.manifest.kubernetesVersion, observed)
-    const planned = planCluster(withOptionalWorkers(resolved), blueprint(resolved), withoutCluster(observed))
+    const planned = planCluster(withOptionalWorkers(resolved), blueprint(resolved), withoutCluster(observed), {
+      isRestore: true,
+    })
     if (planned.plan === undefined) return { outcome: 'rejected', problems: planned.problems }
     const { preparation, init, whole } = restorePlan(planned.plan)
     const { machine } = init.target

@@ -2,10 +2,18 @@ import { listNames } from '../base/name-list.ts'
 import { distributionOf, environmentOf } from '../distributions/index.ts'
 import { hasRole, kindsWithRole, type StepId } from '../model/step.ts'
 import { type ClusterEndpoint, parseEndpoint } from '../model/steps/endpoint.ts'
-import { isClusterLost, isHostUnreachable, isMember, type MachineView, type PlanContext } from '../planning/context.ts'
+import {
+  hasFullyJoined,
+  isClusterLost,
+  isHostUnreachable,
+  isMember,
+  type MachineView,
+  type PlanContext,
+} from '../planning/context.ts'
 import type { PlanDraft } from '../planning/draft.ts'
 import { apiResponds, clusterOr } from '../model/facts/observations.ts'
 import { ifPresent } from '../base/observed.ts'
+import { lastControlPlanes } from './control-planes/replacement.ts'
 
 /** Creates the cluster on the first control plane, if there is none yet. */
 export function planInit(context: PlanContext, draft: PlanDraft): void {
@@ -105,12 +113,9 @@ function controlPlanePreparations({ machines }: PlanContext): readonly StepId[] 
  * True if the machine has a Node but its join was interrupted. Resuming needs another, fully joined control plane, so a
  * sole control plane is left as it is.
  */
-function canResumeJoin({ machines }: PlanContext, view: MachineView): boolean {
-  const isJoined = (other: MachineView): boolean => isMember(other) && ifPresent(other.host)?.joining !== true
-  return (
-    ifPresent(view.host)?.joining === true &&
-    machines.some((other) => other !== view && other.machine.role === 'control-plane' && isJoined(other))
-  )
+function canResumeJoin(context: PlanContext, view: MachineView): boolean {
+  const oneStays = context.machines.some((other) => other.machine.role === 'control-plane' && hasFullyJoined(other))
+  return ifPresent(view.host)?.joining === true && (oneStays || lastControlPlanes(context).length > 0)
 }
 
 /** Ends every plan that is not empty. */

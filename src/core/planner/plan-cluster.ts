@@ -12,6 +12,7 @@ import { infrastructures } from '../providers/index.ts'
 import type { ClusterSpec } from '../spec/cluster-spec.ts'
 import { planCertificates, planExpiredCertificates } from './certificates.ts'
 import { checkAdvisories, planComponents } from './component.ts'
+import { checkForgottenCluster } from './control-planes/checks.ts'
 import { isRepairOnly, type PlanContext } from '../planning/context.ts'
 import { createPlanContext, deferRemovals } from './create-context.ts'
 import { planDestruction } from './destroy.ts'
@@ -40,17 +41,23 @@ import { checkNotImported } from './imported/preflight.ts'
 import { apiOutage } from '../model/facts/observations.ts'
 import { blockingOutages, checkAgainstLastSeen, outageFields, outageProblem, planRepairs } from './outage.ts'
 
+interface PlanOptions {
+  /** Their destinations are kept as long as they are suitable. */
+  readonly reviewedMoves?: Plan['moves'] | undefined
+  /** The plan prepares a control plane for a backup, so other machines may still belong to the cluster. */
+  readonly isRestore?: boolean
+}
+
 /**
  * Compares the spec with the facts and returns the steps that reconcile them. Empty facts ({@link noFacts}) give the
  * plan for a new cluster.
- * @param reviewedMoves - Their destinations are kept as long as they are suitable.
  * @returns either a plan, or every problem that prevents one.
  */
 export function planCluster(
   spec: ClusterSpec,
   blueprint: Blueprint,
   facts: Facts,
-  reviewedMoves?: Plan['moves'],
+  { reviewedMoves, isRestore = false }: PlanOptions = {},
 ): { readonly plan?: Plan; readonly problems: readonly ProblemFields[] } {
   if (facts.detached !== undefined) return { plan: detachedPlan(spec, facts.detached.since), problems: [] }
   if (spec.imported !== undefined) return planImported({ spec, blueprint, facts })
@@ -76,7 +83,7 @@ export function planCluster(
     const plan = renewalDuringOutage(context, problems)
     return plan === undefined ? { problems } : { plan, problems: [] }
   }
-  const rejected = checkAgainstLastSeen(context)
+  const rejected = [...checkAgainstLastSeen(context), ...(isRestore ? [] : checkForgottenCluster(context))]
   if (rejected.length > 0) return { problems: rejected }
 
   // Other changes can be planned only once the API responds again. Until then nothing is created or removed.

@@ -89,6 +89,11 @@ export function isMember(view: MachineView): boolean {
   return view.node !== undefined && !view.rebuilt
 }
 
+/** A machine has a Node before its join has finished. */
+export function hasFullyJoined(view: MachineView): boolean {
+  return isMember(view) && ifPresent(view.host)?.joining !== true
+}
+
 /** True if the machine may exist, but did not let the runner in. The facts leave out a VM if its provider is down too. */
 export function isHostUnreachable({ host, presence }: MachineView): boolean {
   return hostOutage(host) !== undefined || (host.state === 'unknown' && presence === 'unobserved')

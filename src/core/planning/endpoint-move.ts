@@ -7,7 +7,7 @@ import { kindsWithRole } from '../model/step.ts'
 import { type ClusterEndpoint, formatEndpoint } from '../model/steps/endpoint.ts'
 import type { SshTarget } from '../model/steps/host.ts'
 import type { BuiltSpec, Role } from '../spec/cluster-spec.ts'
-import { isMember, type MachineView, type PlanContext } from './context.ts'
+import { hasFullyJoined, isMember, type MachineView, type PlanContext } from './context.ts'
 import type { PlanDraft } from './draft.ts'
 
 /** A change of the API endpoint on a running cluster. It may be partly done, also in the other direction. */
@@ -46,7 +46,7 @@ export function endpointMove(context: PlanContext, draft?: PlanDraft): EndpointM
   const from = formerEndpoints(spec, facts)
   if (from.length === 0) return undefined
   const to = { host: spec.endpoint.host, port: spec.endpoint.port }
-  const isJoined = first !== undefined && isMember(first) && ifPresent(first.host)?.joining !== true
+  const isJoined = first !== undefined && hasFullyJoined(first)
   const successor = spec.endpoint.keptBy === 'control-plane' && !isJoined ? first : undefined
   const isPlanned = (name: string, role: 'join' | 'remove'): boolean =>
     kindsWithRole(role).some((kind) => draft?.has(`${kind}/${name}`) === true)

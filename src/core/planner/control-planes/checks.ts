@@ -1,9 +1,10 @@
 import { ifPresent } from '../../base/observed.ts'
 import type { ProblemFields } from '../../base/problem.ts'
 import { bareVersion } from '../../catalog/kubernetes-version.ts'
-import { apiOutage } from '../../model/facts/observations.ts'
+import { apiOutage, wasCreated } from '../../model/facts/observations.ts'
+import { hasJoined } from '../../model/membership.ts'
 import { API_UNREACHABLE } from '../../model/plan.ts'
-import { isRepairOnly, type PlanContext, wasMember } from '../../planning/context.ts'
+import { isHostUnreachable, isRepairOnly, type PlanContext, wasMember } from '../../planning/context.ts'
 import { lastControlPlanes } from './replacement.ts'
 
 /** Rejects a replacement of the last control planes that could not finish. */
@@ -54,6 +55,31 @@ export function checkReplacementOutage(context: PlanContext): readonly ProblemFi
       what: `the Kubernetes API of ${spec.name} is unreachable, so control plane "${former}" cannot be replaced`,
       where: former,
       remedy: `Bring the API back. If "${former}" is lost for good, run \`slipway backup restore ${spec.name}\`, or give the new machine the name "${former}" to get an empty cluster.`,
+      retry: 'later',
+    },
+  ]
+}
+
+/**
+ * A runner without credentials fetches them from the control planes of the spec. If those are all successors, it finds no
+ * cluster, and the plan would create one, reset the workers and destroy the old control plane.
+ */
+export function checkForgottenCluster(context: PlanContext): readonly ProblemFields[] {
+  const { spec, facts, machines, leaving, firstControlPlane: first } = context
+  if (wasCreated(facts) || first === undefined || first.unverified || isHostUnreachable(first)) return []
+  if (machines.some(({ machine, host }) => machine.role === 'control-plane' && hasJoined(ifPresent(host)))) return []
+  // The instances of an interrupted first build include some that stay.
+  const isBuilding = machines.some(({ presence }) => presence === 'observed')
+  const name =
+    machines.find(({ host }) => hasJoined(ifPresent(host)))?.machine.name ??
+    leaving.find(({ instance }) => instance !== undefined && !isBuilding)?.name
+  if (name === undefined) return []
+  return [
+    {
+      code: 'plan.cluster-not-seen',
+      what: `"${name}" may belong to an existing cluster ${spec.name}, but the runner has no credentials for it, and no control plane of the spec has joined it`,
+      where: name,
+      remedy: `Add its control plane back to the spec, or run \`slipway backup restore ${spec.name}\`. For an empty cluster, first delete the VM of "${name}", or run \`kubeadm reset\` or the K3s uninstall script on it.`,
       retry: 'later',
     },
   ]

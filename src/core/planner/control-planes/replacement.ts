@@ -7,19 +7,14 @@ import { distributionOf } from '../../distributions/index.ts'
 import { observeCluster } from '../../model/facts/observations.ts'
 import { ownerMark } from '../../model/owner-mark.ts'
 import { REPLACED_LABEL } from '../../model/steps/node.ts'
-import { isMember, type LeavingMachine, type MachineView, type PlanContext } from '../../planning/context.ts'
+import { hasFullyJoined, type LeavingMachine, type MachineView, type PlanContext } from '../../planning/context.ts'
 import type { PlanDraft } from '../../planning/draft.ts'
 import { planSnapshot } from '../backup.ts'
 import { successorRules } from '../firewall.ts'
-import { planJoins } from '../nodes.ts'
 
 /** The control planes of the spec that have yet to join, or whose join was interrupted. */
 function successors({ machines }: PlanContext): readonly MachineView[] {
   return machines.filter((view) => view.machine.role === 'control-plane' && !hasFullyJoined(view))
-}
-
-function hasFullyJoined(view: MachineView): boolean {
-  return isMember(view) && ifPresent(view.host)?.joining !== true
 }
 
 function isReadyControlPlane({ node }: LeavingMachine): boolean {
@@ -72,9 +67,6 @@ export function planAdmissions(context: PlanContext, draft: PlanDraft, late: rea
       summary: `${name} is marked as being replaced${rules.length === 0 ? '' : ', and its firewall admits the new machines'}`,
     })
   }
-  // `planJoins` resumes a join only through a control plane of the spec.
-  const { node: _, ...unjoined } = successor
-  if (source !== undefined && isMember(successor)) planJoins({ ...context, machines: [unjoined] }, draft)
 }
 
 /** Takes each replaced control plane out of etcd, after everything that has been planned, such as a new API endpoint. */

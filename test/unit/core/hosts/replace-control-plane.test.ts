@@ -124,6 +124,27 @@ describe.each([
   })
 })
 
+describe('a runner that has lost its state creates no cluster on a successor', () => {
+  const forgotten = (current: Facts, hosts: readonly string[]): Facts => {
+    const { kubernetes: _, gitops: __, ...facts } = current
+    const machines = Object.entries(facts.machines).flatMap(([name, { host: login, ...rest }]) =>
+      hosts.includes(name) ? [[name, { ...rest, host: login }]] : 'vm' in rest ? [[name, rest]] : [],
+    )
+    return { ...facts, runner: 'new', machines: Object.fromEntries(machines) as Facts['machines'] }
+  }
+
+  test('while it would destroy a VM that it has never logged in to', () => {
+    expect(codes(cluster([onVm(2)]), forgotten(running(cluster([onVm(1)])), []))).toEqual(['plan.cluster-not-seen'])
+  })
+
+  test('while a worker has joined one', () => {
+    const facts = forgotten(running(cluster([onHost(1), host('a')])), ['a'])
+    const wanted = cluster([onHost(2), host('a')])
+    expect(codes(wanted, facts)).toEqual(['plan.cluster-not-seen'])
+    expect(planCluster(wanted, blueprint(wanted), facts, { isRestore: true }).problems).toEqual([])
+  })
+})
+
 describe('a replacement of all control planes', () => {
   const one = running(cluster([onHost(1)]))
 

@@ -105,7 +105,9 @@ describe('replacing a worker', () => {
     const reviewed = planOf(spec, await running(home, both))
     expect(targets(reviewed)).toEqual({ 'apps/a': 'w-3', 'apps/b': 'w-4' })
     const joined = await running(homeSpec({ machines: [...home.machines, successor(), w4] }), both)
-    expect(changedMachines(reviewed, planCluster(spec, blueprint(spec), joined, reviewed.moves))).toBeUndefined()
+    expect(
+      changedMachines(reviewed, planCluster(spec, blueprint(spec), joined, { reviewedMoves: reviewed.moves })),
+    ).toBeUndefined()
   })
 
   test('rejects a successor with the same address', async () => {
@@ -334,6 +336,12 @@ describe('an interrupted move', () => {
     expect(ids(plan)).toEqual(['move-volume/pvc-data', uncordon, 'await-cluster/home'])
     expect(waitsFor(plan, uncordon)).toEqual(['move-volume/pvc-data'])
     expect(ids(planOf(home, applied(plan, facts)))).toEqual([])
+  })
+
+  test('from a machine whose removal was reverted is completed before its Node is replaced', async () => {
+    const nodes = { 'w-1': { unschedulable: true, drained: true, leaving: true } } as const
+    const plan = planOf(home, await running(home, { objects: DATA, moves: [move], nodes }))
+    expect(waitsFor(plan, 'remove-node/w-1')).toContain('move-volume/pvc-data')
   })
 
   test('keeps its destination from being removed', async () => {
