@@ -1,7 +1,7 @@
 import { getOwn, isRecord, listAt, records, text, valueAt } from '../../src/core/base/records.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
 import { DRILL_FAILURE_TEXT } from '../../src/core/model/backup-state.ts'
-import { statusOf } from '../../src/core/model/conditions.ts'
+import { hasTerminated, statusOf } from '../../src/core/model/conditions.ts'
 import type { DrillFailure } from '../../src/core/model/facts.ts'
 import { Problem } from '../../src/core/base/problem.ts'
 import { type Clock, monotonicNow } from '../../src/ports/clock.ts'
@@ -186,7 +186,7 @@ async function runPod(context: DumpContext, pod: KubeObject): Promise<string> {
   })
   const earlier = await kube.get(ref)
   if (earlier !== undefined) {
-    if (!hasEnded(earlier)) throw busy
+    if (!hasTerminated(earlier)) throw busy
     await kube.delete(ref)
     await waitFor(clock, { signal, withinMs: START_TIMEOUT_MS }, async () =>
       (await kube.get(ref)) === undefined ? undefined : pending(`deleting the pod ${name}`, busy),
@@ -199,8 +199,6 @@ async function runPod(context: DumpContext, pod: KubeObject): Promise<string> {
     await kube.delete(ref)
   }
 }
-
-const hasEnded = (pod: KubeObject): boolean => ['Succeeded', 'Failed'].some((end) => statusOf(pod)['phase'] === end)
 
 /** Waits for a pod to succeed, and returns the termination message of its last container. */
 async function resultOf(
@@ -221,7 +219,7 @@ async function resultOf(
     const found = await read()
     if (found === undefined && hasExisted) throw failed('its pod was deleted')
     hasExisted = found !== undefined
-    if (found !== undefined && hasEnded(found)) return found
+    if (found !== undefined && hasTerminated(found)) return found
     const containers = containersOf(found)
     const running = containers.find(({ state }) => state.running !== undefined)
     if (running !== undefined) {

@@ -1,7 +1,7 @@
-import { isRecord } from '../../src/core/base/records.ts'
+import { valueAt } from '../../src/core/base/records.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
 import { hasTerminated } from '../../src/core/model/conditions.ts'
-import { isUnreachable, toleratesTaint } from '../../src/core/health/nodes.ts'
+import { isUnreachable, toleratesCordon } from '../../src/core/health/nodes.ts'
 import { Problem } from '../../src/core/base/problem.ts'
 import type { Action } from '../executor/action.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
@@ -96,13 +96,7 @@ function metadataOf({ metadata }: KubeObject): KubeObject['metadata'] & PodMetad
 }
 
 export function isCordoned(node: KubeObject): boolean {
-  const spec = node['spec']
-  return isRecord(spec) && spec['unschedulable'] === true
-}
-
-/** True if the pod tolerates a cordon, and so may be scheduled back onto the node that it was evicted from. */
-export function toleratesCordon(pod: KubeObject): boolean {
-  return toleratesTaint(pod, 'node.kubernetes.io/unschedulable')
+  return valueAt(node, 'spec', 'unschedulable') === true
 }
 
 function uidOf({ metadata }: KubeObject): string {

@@ -2,7 +2,7 @@
 // put them together again, so that one reboot would take DNS away. Evicting one leaves the Deployment as kubeadm wants it.
 import { listAt, textAt, valueAt } from '../../src/core/base/records.ts'
 import type { KubeObject } from '../../src/core/model/component.ts'
-import { conditionOf } from '../../src/core/model/conditions.ts'
+import { hasTerminated, isReady } from '../../src/core/model/conditions.ts'
 import type { KubeApi } from '../clients/kube-api.ts'
 import { pending, waitFor } from '../clients/wait-for.ts'
 import type { ActionContext } from '../executor/action.ts'
@@ -66,12 +66,9 @@ export async function spreadDns(lan: ClusterLan, context: ActionContext): Promis
   )
 }
 
-const isReady = (object: KubeObject): boolean => conditionOf(object, 'Ready')?.status === 'True'
-
 /** A node's shutdown leaves finished pods behind. */
 function isActive(pod: KubeObject): boolean {
-  const isFinished = ['Failed', 'Succeeded'].includes(textAt(pod, 'status', 'phase'))
-  return !isFinished && valueAt(pod, 'metadata', 'deletionTimestamp') === undefined
+  return !hasTerminated(pod) && valueAt(pod, 'metadata', 'deletionTimestamp') === undefined
 }
 
 function untoleratedTaints(pod: KubeObject, node: KubeObject): readonly string[] {

@@ -1,13 +1,11 @@
 import { isIPv4 } from 'node:net'
 import { Problem } from '../../../src/core/base/problem.ts'
-import { formatEndpoint } from '../../../src/core/model/steps/endpoint.ts'
+import { API_PORT, formatEndpoint } from '../../../src/core/model/steps/endpoint.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Dial } from '../https-agent.ts'
 import type { KubeApi } from '../kube-api.ts'
 import { endpointOf, endpointUrl, withServerUrl } from '../kubeconfig.ts'
-
-const API_PORT = 6443
 
 export interface AdminClients {
   /** @param server - Replaces the kubeconfig's server URL. */

@@ -1,5 +1,5 @@
 import { isProblem } from '../../../src/core/base/problem.ts'
-import { conditionOf } from '../../../src/core/model/conditions.ts'
+import { isReady } from '../../../src/core/model/conditions.ts'
 import type { Step } from '../../../src/core/model/step.ts'
 import { pending, waitFor } from '../../clients/wait-for.ts'
 import { markLeaving, unmarkLeaving } from '../../cluster/node-mark.ts'
@@ -12,6 +12,7 @@ import { virtualIp } from '../../host/virtual-ip.ts'
 import type { Lan } from '../../lan/lan.ts'
 import { etcdState } from './etcd-quorum.ts'
 import { isEtcdMember, leaveEtcd } from './leave-etcd.ts'
+import { formatEndpoint } from '../../../src/core/model/steps/endpoint.ts'
 
 const TIMEOUT_MS = 20 * 60_000
 /** A new node is Ready once it has pulled the CNI's images. */
@@ -42,7 +43,7 @@ async function awaitSuccessor({ node }: Demotion, lan: Lan, context: ActionConte
   const machines = lan.spec.machines.filter(({ role }) => role === 'control-plane')
   const successor = await waitFor(lan.clock, { ...context, withinMs: READY_WITHIN_MS }, async () => {
     const nodes = await (await lan.kube()).list('v1', 'Node')
-    const ready = nodes.filter((one) => conditionOf(one, 'Ready')?.status === 'True')
+    const ready = nodes.filter(isReady)
     return (
       machines.find(({ name }) => ready.some(({ metadata }) => metadata.name === name)) ??
       pending('waiting for a new control plane to be Ready', {
@@ -68,8 +69,7 @@ async function awaitSuccessor({ node }: Demotion, lan: Lan, context: ActionConte
 
 /** @throws Problem `kubeadm.endpoint-unserved` after starting it again, if the endpoint does not respond without it. */
 async function stopApiServer({ node, target, mark }: Demotion, lan: Lan, context: ActionContext): Promise<void> {
-  const { host, port } = lan.spec.endpoint
-  const endpoint = `${host.includes(':') ? `[${host}]` : host}:${port}`
+  const endpoint = formatEndpoint(lan.spec.endpoint)
   await markLeaving(node, lan)
   context.progress(`stopping the API server on ${node}`)
   await runScript(lan, target, STOP_API_SERVER, {

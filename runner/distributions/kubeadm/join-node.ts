@@ -1,5 +1,5 @@
 import type { KubeObject } from '../../../src/core/model/component.ts'
-import { conditionOf } from '../../../src/core/model/conditions.ts'
+import { isReady } from '../../../src/core/model/conditions.ts'
 import { ownerMark } from '../../../src/core/model/owner-mark.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import type { KubeadmDocument } from '../../../src/core/model/steps/kubeadm.ts'
@@ -21,6 +21,7 @@ import { caCertHash } from '../../cluster/ca-certificate.ts'
 import { bootstrapToken, newCertificateKey, registerToken } from './token.ts'
 import { EXIT } from '../../host/exit-status.ts'
 import { shellScript } from '../../host/shell-script.ts'
+import { formatEndpoint } from '../../../src/core/model/steps/endpoint.ts'
 
 const TIMEOUT_MS = 12 * 60_000
 /** A join takes seconds, but kubeadm retries silently if the token is unknown or the API is unreachable. */
@@ -70,7 +71,7 @@ export const joinNode: Action<'join-node', Lan> = {
     const discovery = {
       bootstrapToken: {
         token,
-        apiServerEndpoint: `${bracketed(step.endpoint.host)}:${step.endpoint.port}`,
+        apiServerEndpoint: formatEndpoint(step.endpoint),
         caCertHashes: [caCertHash(kubeconfig)],
       },
     }
@@ -165,7 +166,7 @@ async function deleteOrphanedNode(step: Step<'join-node'>, lan: Lan, context: Ac
 /** True if the Node shows a completed join. kubeadm labels a control plane only after its etcd member runs. */
 function isFullyJoined(node: KubeObject | undefined, role: Step<'join-node'>['role']): boolean {
   const isLabeled = 'node-role.kubernetes.io/control-plane' in (node?.metadata.labels ?? {})
-  return conditionOf(node, 'Ready')?.status === 'True' && (role === 'worker' || isLabeled)
+  return isReady(node) && (role === 'worker' || isLabeled)
 }
 
 function joinDocument(
@@ -187,12 +188,7 @@ function joinDocument(
 async function uploadCertificates(step: Step<'join-node'>, lan: Lan, context: ActionContext): Promise<string> {
   const others = allControlPlanes(lan).filter(({ name }) => name !== step.target.machine)
   const nodes = await (await lan.kube()).list('v1', 'Node')
-  const ready = (name: string): boolean =>
-    conditionOf(
-      nodes.find(({ metadata }) => metadata.name === name),
-      'Ready',
-    )?.status === 'True'
-  const source = others.find(({ name }) => ready(name)) ?? others[0]
+  const source = others.find(({ name }) => isReady(nodes.find(({ metadata }) => metadata.name === name))) ?? others[0]
   if (source === undefined)
     throw new Problem({ code: 'kubeadm.no-control-plane', what: 'there is no control plane to join', retry: 'never' })
   const target = targetOf(source, lan)
@@ -217,8 +213,4 @@ async function uploadCertificates(step: Step<'join-node'>, lan: Lan, context: Ac
     },
   })
   return certificateKey
-}
-
-function bracketed(host: string): string {
-  return host.includes(':') ? `[${host}]` : host
 }

@@ -10,6 +10,7 @@ import { backupId, occupiedProblem, removeLostControlPlanes, SNAPSHOT_UPLOAD_PAT
 import { EXIT } from '../../host/exit-status.ts'
 import { shellScript } from '../../host/shell-script.ts'
 import type { BackupContents, RestoreRequest } from '../../lan/backup.ts'
+import { API_PORT } from '../../../src/core/model/steps/endpoint.ts'
 
 /** 8 GiB at 100 Mbit/s takes about twelve minutes. */
 const UPLOAD_TIMEOUT_MS = 20 * 60_000
@@ -105,7 +106,5 @@ const GENERATED_BY_KUBEADM =
 function apiPort(step: Step<'init-control-plane'>): number {
   const local = step.config.find(({ kind }) => kind === 'InitConfiguration')?.['localAPIEndpoint']
   const port = typeof local === 'object' && local !== null && 'bindPort' in local ? local.bindPort : undefined
-  return typeof port === 'number' ? port : DEFAULT_API_PORT
+  return typeof port === 'number' ? port : API_PORT
 }
-
-const DEFAULT_API_PORT = 6443

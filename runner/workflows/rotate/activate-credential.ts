@@ -7,8 +7,9 @@ import type { KubeApi } from '../../clients/kube-api.ts'
 import type { ClusterLan } from '../../lan/lan.ts'
 import { postgresqlCluster, postgresqlProbe } from '../probes/postgresql.ts'
 import { CURL, type Probe, probePod } from '../probes/probe.ts'
-import { failureReason, hasSucceeded, hasTerminated } from '../verify/pods.ts'
+import { failureReason, hasSucceeded } from '../verify/pods.ts'
 import { isRolledOut } from '../../../src/core/health/workload.ts'
+import { hasTerminated } from '../../../src/core/model/conditions.ts'
 
 /** Marks what a rotation has changed, so that each change happens once. */
 const ROTATION = 'slipway.dev/credential-rotation'

@@ -1,11 +1,11 @@
 import { isRecord } from '../../../src/core/base/records.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
-import { conditionOf, statusOf } from '../../../src/core/model/conditions.ts'
+import { conditionOf, hasTerminated, statusOf } from '../../../src/core/model/conditions.ts'
 import type { Finding } from '../../../src/core/health/finding.ts'
 import type { Machine } from '../../../src/core/spec/cluster-spec.ts'
 import { NVIDIA_RUNTIME_CLASS } from '../../../templates/components/gpu/runtime-class.ts'
 import { type CheckContext, NAMESPACE } from './check.ts'
-import { failureReason, hasTerminated, runPods, TOLERATE_ALL } from './pods.ts'
+import { failureReason, runPods, TOLERATE_ALL } from './pods.ts'
 
 /** Whole GPUs, time slices, and the slices of the MIG strategy `mixed`. */
 const GPU_RESOURCE = /^nvidia\.com\/(?:gpu$|mig-)/

@@ -1,6 +1,6 @@
 import { isRecord, text } from '../../../src/core/base/records.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
-import { conditionOf, shortMessage, statusOf } from '../../../src/core/model/conditions.ts'
+import { conditionOf, hasTerminated, shortMessage, statusOf } from '../../../src/core/model/conditions.ts'
 import { type CheckContext, NAMESPACE, until } from './check.ts'
 
 export const TOLERATE_ALL = [{ operator: 'Exists' }]
@@ -32,10 +32,6 @@ export async function runPods(
     return observed.every(isDone) || undefined
   })
   return observed
-}
-
-export function hasTerminated(pod: KubeObject): boolean {
-  return ['Succeeded', 'Failed'].includes(text(statusOf(pod)['phase']))
 }
 
 export function hasSucceeded(pod: KubeObject | undefined): boolean {

@@ -1,7 +1,7 @@
 // A baseline also holds the claims that move. That covers the pods of an operator, which belong to no workload.
 import { records, textAt, valueAt } from '../base/records.ts'
 import type { KubeObject } from '../model/component.ts'
-import { conditionOf } from '../model/conditions.ts'
+import { isReady } from '../model/conditions.ts'
 import type { Fault } from '../model/rollout.ts'
 import { type Baseline, type ClusterWorkloads, regressions } from './baseline.ts'
 
@@ -44,8 +44,7 @@ export function movedRegressions(baseline: Baseline, observed: ClusterWorkloads)
 }
 
 function serves(pod: KubeObject, key: string): boolean {
-  const isReady = conditionOf(pod, 'Ready')?.status === 'True' && textAt(pod, 'metadata', 'deletionTimestamp') === ''
-  return isReady && claimKeys(pod).includes(key)
+  return isReady(pod) && textAt(pod, 'metadata', 'deletionTimestamp') === '' && claimKeys(pod).includes(key)
 }
 
 function claimKeys(pod: KubeObject): readonly string[] {

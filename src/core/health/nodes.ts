@@ -13,8 +13,13 @@ export function nodeNameOf(pod: KubeObject): string {
   return textAt(pod, 'spec', 'nodeName')
 }
 
+/** True if the pod tolerates a cordon, and so may be scheduled back onto the node that it was evicted from. */
+export function toleratesCordon(pod: KubeObject): boolean {
+  return toleratesTaint(pod, 'node.kubernetes.io/unschedulable')
+}
+
 /** True if the pod tolerates a `NoSchedule` taint with this key and no value. */
-export function toleratesTaint(pod: KubeObject, key: string): boolean {
+function toleratesTaint(pod: KubeObject, key: string): boolean {
   return records(valueAt(pod, 'spec', 'tolerations')).some(
     (toleration) =>
       (toleration['key'] === key || (toleration['operator'] === 'Exists' && text(toleration['key']) === '')) &&

@@ -2,7 +2,7 @@ import { MINUTE_MS } from '../base/duration.ts'
 import { byCodeUnit } from '../base/order.ts'
 import { type Fields, isRecord, records, text, textAt, valueAt } from '../base/records.ts'
 import type { KubeObject } from '../model/component.ts'
-import { conditionOf, shortMessage, statusOf } from '../model/conditions.ts'
+import { conditionOf, isReady, shortMessage, statusOf } from '../model/conditions.ts'
 import { objectKey, SETTLING_MS, type Symptom, type WorkloadCount } from '../model/rollout.ts'
 import type { ObjectQuery } from '../model/unit.ts'
 
@@ -124,7 +124,7 @@ export function workloadHealth(observed: ObservedWorkload, now: number): Workloa
   const symptom = symptomOf(observed, pods, now)
   return {
     object,
-    ready: pods.filter(isPodReady).length,
+    ready: pods.filter(isReady).length,
     desired: desiredPods(workload),
     symptom: symptom && { object, ...symptom },
     restarts: pods.flatMap((pod) => (restarts(pod) === 0 ? [] : `${pod.metadata.name}:${restarts(pod)}`)).join(' '),
@@ -134,8 +134,6 @@ export function workloadHealth(observed: ObservedWorkload, now: number): Workloa
       .at(-1),
   }
 }
-
-export const isPodReady = (pod: KubeObject): boolean => conditionOf(pod, 'Ready')?.status === 'True'
 
 export const isLive = (pod: KubeObject): boolean =>
   valueAt(pod, 'metadata', 'deletionTimestamp') === undefined && statusOf(pod)['phase'] !== 'Failed'
@@ -178,7 +176,7 @@ function symptomOf(observed: ObservedWorkload, pods: readonly KubeObject[], now:
   const symptom = cannotStart(pods) ??
     refusedPods(workload) ??
     stuckPod(observed, pods, now) ?? { reason: 'NotReady', graceMs: Math.max(deadlineMs, NOT_READY_MS) }
-  return { ...symptom, progress: pods.filter(isPodReady).length }
+  return { ...symptom, progress: pods.filter(isReady).length }
 }
 
 function crashLoop(pods: readonly KubeObject[], now: number): PodSymptom | undefined {
@@ -220,8 +218,8 @@ function stuckPod(
   newest: readonly KubeObject[],
   now: number,
 ): PodSymptom | undefined {
-  if (workload.kind !== 'StatefulSet' || !isObserved(workload) || !newest.every(isPodReady)) return undefined
-  const stuck = pods.find((pod) => isOwnedBy(pod, workload) && isLive(pod) && !isPodReady(pod))
+  if (workload.kind !== 'StatefulSet' || !isObserved(workload) || !newest.every(isReady)) return undefined
+  const stuck = pods.find((pod) => isOwnedBy(pod, workload) && isLive(pod) && !isReady(pod))
   if (stuck === undefined || heldBack(workload) > 0) return undefined
   const isBroken = (crashLoop([stuck], now) ?? cannotStart([stuck])) !== undefined
   const message = `pod ${stuck.metadata.name} has an earlier template, and is not replaced until it is ready or deleted`

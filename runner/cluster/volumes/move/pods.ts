@@ -12,10 +12,11 @@ import type { KubeApi } from '../../../clients/kube-api.ts'
 import { pending, waitFor } from '../../../clients/wait-for.ts'
 import type { ActionContext } from '../../../executor/action.ts'
 import { type Blocker, describeWait, drainProblem, evictPods, nameOf } from '../../drain-blockers.ts'
-import { assertNoUnmanagedPods, isCordoned, toleratesCordon } from '../../drain-node.ts'
+import { assertNoUnmanagedPods, isCordoned } from '../../drain-node.ts'
 import { DRAINED_ANNOTATION, FOR_MOVE, getNode, isCordonedForMove } from '../../node-mark.ts'
 import { uncordon } from '../../uncordon-node.ts'
 import { unlessChanged } from '../state.ts'
+import { toleratesCordon } from '../../../../src/core/health/nodes.ts'
 
 const SUCCESSOR_WITHIN_MS = 30_000
 export const POLL_MS = 500

@@ -6,11 +6,11 @@ import { awaitKubelet } from '../../../host/kubelet-alive.ts'
 import { outputField, readScript, runScript } from '../../../host/run-script.ts'
 import { shellScript } from '../../../host/shell-script.ts'
 import type { Lan } from '../../../lan/lan.ts'
+import { API_PORT } from '../../../../src/core/model/steps/endpoint.ts'
 
 const TIMEOUT_MS = 10 * 60_000
 const INSPECT_TIMEOUT_MS = 60_000
 const HEARTBEAT_WITHIN_MS = 3 * 60_000
-const API_PORT = 6443
 
 const INSPECT = shellScript('distributions/kubeadm/scripts/endpoint/inspect-kubeconfigs.sh')
 const SWITCH = shellScript('distributions/kubeadm/scripts/endpoint/switch.sh')

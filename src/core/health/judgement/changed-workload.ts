@@ -1,5 +1,6 @@
 import { type Fields, records, textAt, valueAt } from '../../base/records.ts'
 import type { KubeObject } from '../../model/component.ts'
+import { isReady } from '../../model/conditions.ts'
 import { type ObjectName, SETTLING_MS } from '../../model/rollout.ts'
 import { configurationOf } from '../configuration.ts'
 import { timeAt } from '../object-health.ts'
@@ -10,7 +11,6 @@ import {
   isCrashLooping,
   isLive,
   isObserved,
-  isPodReady,
   newestPods,
   type ObservedWorkload,
   workloadHealth,
@@ -41,7 +41,7 @@ export function changedWorkload(observed: ObservedWorkload, isOfUnit: boolean, n
   const readiness = (pod: KubeObject) =>
     records(valueAt(pod, 'status', 'conditions')).find(({ type }) => type === 'Ready')
   const unready = pods.flatMap((pod) =>
-    isPodReady(pod) ? [] : (timeAt(readiness(pod), 'lastTransitionTime') ?? createdAt(pod)),
+    isReady(pod) ? [] : (timeAt(readiness(pod), 'lastTransitionTime') ?? createdAt(pod)),
   )
   // A crash loop in the pods of an earlier template began before the commit that replaces them.
   const crashes = observed.pods.filter(isLive).flatMap((pod) =>

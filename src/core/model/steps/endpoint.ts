@@ -1,6 +1,9 @@
 import { defineStep } from './definition.ts'
 import type { SshTarget } from './host.ts'
 
+/** The port of every API server. */
+export const API_PORT = 6443
+
 export interface ClusterEndpoint {
   readonly host: string
   readonly port: number
@@ -13,7 +16,7 @@ export function formatEndpoint({ host, port }: ClusterEndpoint): string {
 
 /** The inverse of {@link formatEndpoint}. Without a port, it is the API server's. */
 export function parseEndpoint(text: string): ClusterEndpoint {
-  const [, host = text, port = '6443'] = /^\[?(.+?)\]?(?::(\d+))?$/.exec(text) ?? []
+  const [, host = text, port = API_PORT] = /^\[?(.+?)\]?(?::(\d+))?$/.exec(text) ?? []
   return { host, port: Number(port) }
 }
 

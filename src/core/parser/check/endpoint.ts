@@ -3,9 +3,7 @@ import { providerOf } from '../../providers/index.ts'
 import { type Check, problemAt } from '../../spec/draft.ts'
 import { formatSubnet, parseAddress, rangeOf, within } from '../../base/ipv4.ts'
 import type { Path } from '../../spec/source-text.ts'
-
-/** The port that every API server listens on. */
-const API_PORT = 6443
+import { API_PORT } from '../../model/steps/endpoint.ts'
 
 /** Checks that `endpoint.managedBy` and its deprecated alias agree if both are set. */
 export const endpointAlias: Check = (draft) => {

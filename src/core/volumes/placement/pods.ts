@@ -1,7 +1,7 @@
 // Reads what limits the nodes on which the pods of movable volumes can run.
 import { records, textAt, textsAt, valueAt } from '../../base/records.ts'
 import type { KubeObject } from '../../model/component.ts'
-import { statusOf } from '../../model/conditions.ts'
+import { hasTerminated, statusOf } from '../../model/conditions.ts'
 import type { MovableVolume, VolumePod } from '../../model/facts/local-path.ts'
 import { claimPath, HOST_NAME_LABEL, isReleased, type Volume } from '../objects.ts'
 import { readRequirements, selects } from './requirements.ts'
@@ -26,7 +26,7 @@ export function volumePods(movable: readonly MovableVolume[], objects: Objects):
     )
     return { pod, claims, own: movable.filter(({ claim = '', released }) => !released && claims.includes(claim)) }
   })
-  const active = all.filter(({ pod }) => !isFinished(pod))
+  const active = all.filter(({ pod }) => !hasTerminated(pod))
   const users = all.filter(({ own }) => own.length > 0)
   return users.map(({ pod, claims, own }): VolumePod => {
     const pins = unmovable.flatMap(({ claimRef, node }) =>
@@ -50,8 +50,8 @@ export function volumePods(movable: readonly MovableVolume[], objects: Objects):
           ...(volume && { volume: volume.name }),
         })),
       )
-    const obstacle = isFinished(pod) ? undefined : obstacleOf(pod, tolerations)
-    const budget = isFinished(pod) ? undefined : objects.budgets.find((one) => neverAllows(one, pod, objects.pods))
+    const obstacle = hasTerminated(pod) ? undefined : obstacleOf(pod, tolerations)
+    const budget = hasTerminated(pod) ? undefined : objects.budgets.find((one) => neverAllows(one, pod, objects.pods))
     return {
       name: `${pod.metadata.namespace}/${pod.metadata.name}`,
       volumes: own.map(({ name }) => name),
@@ -107,15 +107,11 @@ function neverAllows(budget: KubeObject, pod: KubeObject, pods: readonly KubeObj
   const { desiredHealthy, expectedPods } = statusOf(budget)
   const needsAll = Number(expectedPods) > 0 && Number(desiredHealthy) >= Number(expectedPods)
   const isStandby = (other: KubeObject): boolean =>
-    controllerOf(other) === controllerOf(pod) && !isFinished(other) && !covers(other)
+    controllerOf(other) === controllerOf(pod) && !hasTerminated(other) && !covers(other)
   return needsAll && covers(pod) && !pods.some(isStandby)
 }
 
 function controllerOf(pod: KubeObject): string | undefined {
   const owner = records(valueAt(pod, 'metadata', 'ownerReferences')).find((one) => one['controller'] === true)
   return owner && `${pod.metadata.namespace}/${textAt(owner, 'kind')}/${textAt(owner, 'name')}`
-}
-
-function isFinished(pod: KubeObject): boolean {
-  return ['Succeeded', 'Failed'].includes(textAt(pod, 'status', 'phase'))
 }
