@@ -270,7 +270,7 @@ describe('restore', () => {
     const pod = (name: string, spec: object, metadata = {}) => ({
       apiVersion: 'v1',
       kind: 'Pod',
-      metadata: { name, ...metadata },
+      metadata: { name, namespace: TARGET.namespace, ...metadata },
       spec: { volumes, ...spec },
     })
     const others = [pod('pending', {}), pod('ending', { nodeName: 'w-1' }, { deletionTimestamp: iso(0) })]
