@@ -32,10 +32,10 @@ export function checkQuorum(context: PlanContext): readonly ProblemFields[] {
   if (staying.length === 0 && lastControlPlanes(context).length === 0)
     return reject(
       'plan.no-control-plane-stays',
-      lost.length > 0
+      removed.length === 0
         ? `the VM of "${first}" is gone, and with it the only copy of etcd`
         : `"${first}" has the only copy of etcd, and must be Ready to hand it over to a new control plane`,
-      lost.length > 0
+      removed.length === 0
         ? 'Restore it from a backup: `slipway backup restore`.'
         : `Repair "${first}" first, or restore a backup on the new machine: \`slipway backup restore\`.`,
     )

@@ -119,7 +119,10 @@ describe.each([
   test('can be reverted after the demotion: the old one joins again before the new one leaves etcd', () => {
     const login = { address: '10.4.0.12', port: 22, user: 'admin' }
     const demoted = withHost(upTo(plan, 'demote-control-plane/cp-1', facts), 'cp-2', { hostKey: 'key', login })
-    const back = planOf(cluster([plane(1)]), withNode(demoted, 'cp-1', { leaving: true }))
+    const [old, seen] = [cluster([plane(1)]), withNode(demoted, 'cp-1', { leaving: true })]
+    const { problems } = planCluster(old, blueprint(old), withNode(seen, 'cp-2', { ready: false }))
+    expect(problems).toMatchObject([{ remedy: expect.stringContaining('Repair "cp-2"') }])
+    const back = planOf(old, withNode(seen, 'cp-2', { ready: true }))
     const order = ['remove-node/cp-1', 'join-node/cp-1', 'demote-control-plane/cp-2', 'remove-node/cp-2']
     expect(outOfOrder(back, order)).toEqual([])
   })
