@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { gatherFacts } from '../../../runner/facts/gather.ts'
 import type { BuiltSpec } from '../../../src/core/spec/cluster-spec.ts'
 import type { StepKind } from '../../../src/core/model/step.ts'
+import { volume } from '../core/moves/cluster.ts'
 import { clusterText, parsed, STEP_KINDS_WITHOUT_REPOSITORY, vmSite } from './vm-site.ts'
 import { proxmoxApi } from '../../../runner/providers/proxmox/connect.ts'
 
@@ -55,8 +56,14 @@ test("removes a control plane's etcd member before its VM is destroyed or replac
   const one = planes(1)
   const smaller = await plan(one)
   expect(smaller.steps.filter(({ step }) => step.kind === 'remove-node')).toMatchObject([{ step: { role: 'worker' } }])
+  // A volume that the plan has not seen keeps its VM, although no `remove-node` looks for it.
+  await kube.create(volume('late', 'cp-3'))
+  expect((await site.run(await site.lanOf(one), smaller, KINDS)).outcome).toMatchObject({
+    failed: [{ step: 'destroy-vm/cp-3', problem: { code: 'volume.left-behind' } }],
+  })
+  await kube.delete({ apiVersion: 'v1', kind: 'PersistentVolume', name: 'pvc-late' })
   expect((await site.run(await site.lanOf(one), smaller, KINDS)).done).toEqual(
-    expect.arrayContaining(['destroy-vm/cp-2 applied', 'destroy-vm/cp-3 applied']),
+    expect.arrayContaining(['destroy-vm/cp-2 already', 'destroy-vm/cp-3 applied']),
   )
   expect(members()).toEqual(['cp-1'])
   expect(await kube.version()).toBe('v1.36.3')

@@ -129,9 +129,9 @@ describe('a verified copy is not bound', () => {
     const cluster = moveCluster()
     cluster.world.hasApp = false
     once(cluster, 'delete PersistentVolume', () => [cluster.uncordon(), writeAndEnd(cluster)])
-    await cluster.move()
+    expect(await cluster.move()).toBe('needed')
     cluster.world.hasApp = true
-    await cluster.move()
+    expect(await cluster.move()).toBe('done')
     await expectRunningOn(cluster, 'w-2')
   })
 
@@ -142,7 +142,7 @@ describe('a verified copy is not bound', () => {
     const cluster = moveCluster()
     await killAt(cluster, 'create PersistentVolume')
     effect(cluster)
-    await cluster.move()
+    expect(await cluster.move()).toBe('done')
     await expectRunningOn(cluster, 'w-2')
   })
 })
@@ -152,7 +152,7 @@ test('binds a verified copy without its source, if that is down', async () => {
   await killAt(cluster, 'create PersistentVolume')
   cluster.site.addNode('w-1', 'Unknown')
   delete cluster.disks['w-1']
-  await cluster.move()
+  expect(await cluster.move()).toBe('done')
   await expectRunningOn(cluster, 'w-2')
 })
 
