@@ -1,4 +1,5 @@
 import { type ClusterShape, STARTER_SHAPE, type VmSize } from '../../../templates/starters/cluster.ts'
+import { parseAddress } from '../../core/base/ipv4.ts'
 import { mebibytes } from '../../core/base/quantity.ts'
 import { MIN_CONTROL_PLANE, MIN_DISK_GIB, MIN_WORKER } from '../../core/catalog/machine-sizes.ts'
 import { spellingOf } from '../../core/spec/normalize/spelling.ts'
@@ -27,6 +28,11 @@ export const VIRTUAL_ADDRESS_OPTION = [
   '--endpoint <address>',
   "Unused address that kube-vip serves for the API (default: a single control plane's own; for three, the one after the VMs')",
 ] as const
+
+/** Accepts a prefix length, as the cluster file does. */
+export function parseVirtualAddress(text: string): number | undefined {
+  return parseAddress(text.replace(/\/\d{1,2}$/, ''))
+}
 
 /** More is most likely a typo. The cluster file takes any number. */
 const MAX_WORKERS = 50

@@ -14,7 +14,7 @@ import { hostOrAddress, userName } from '../../core/spec/notation.ts'
 import { knownHostKey } from '../workspace/known-host-key.ts'
 import { resolveSshLogin } from '../workspace/ssh-config.ts'
 import { type StarterRunner, starterRunner, starterRunnerForHosts } from '../workspace/starter-runner.ts'
-import { shapeFlags, shapeOf, type ShapeOptions } from './cluster-shape.ts'
+import { parseVirtualAddress, shapeFlags, shapeOf, type ShapeOptions } from './cluster-shape.ts'
 import { freeAddress, freeId } from './free-ranges.ts'
 import { InvalidHost, invalidOption } from './invalid-option.ts'
 import { ownPublicKey } from './own-key.ts'
@@ -73,10 +73,11 @@ export function starterOf(
   const distribution = given.distribution?.toLowerCase() ?? 'kubeadm'
   if (distribution !== 'kubeadm' && distribution !== 'k3s')
     throw invalidOption(`"${given.distribution}" is not a supported distribution`, 'Use kubeadm or k3s.')
-  const { endpoint } = given
-  if (endpoint !== undefined && parseAddress(endpoint) === undefined)
+  const virtual = parseVirtualAddress(given.endpoint ?? '')
+  const endpoint = virtual === undefined ? undefined : formatAddress(virtual)
+  if (given.endpoint !== undefined && endpoint === undefined)
     throw invalidOption(
-      `"${endpoint}" is not a valid address`,
+      `"${given.endpoint}" is not a valid address`,
       'Pass --endpoint an unused IPv4 address, such as 10.4.0.10.',
     )
   if (given.host !== undefined) {

@@ -1,6 +1,5 @@
 import { STARTER_SHAPE } from '../../../templates/starters/cluster.ts'
-import { parseAddress } from '../../core/base/ipv4.ts'
-import { describeSize, SHAPE_RULES, type ShapeOptions, shapeOf } from '../init/cluster-shape.ts'
+import { describeSize, parseVirtualAddress, SHAPE_RULES, type ShapeOptions, shapeOf } from '../init/cluster-shape.ts'
 import type { Dialog } from './dialog.ts'
 import type { SetupOptions } from './options.ts'
 
@@ -24,17 +23,19 @@ export async function chooseEndpoint(
   isTaken: (address: number) => boolean = () => false,
 ): Promise<string | undefined> {
   const answer = await dialog.text({
-    message: 'A virtual address for the API? It outlives the control plane. Give an unused one, or add it later',
+    message:
+      'A virtual address for the API? It keeps kubeconfigs valid when the control plane is replaced, and can be added later',
     flag: '--endpoint',
     given: options.endpoint,
     initial: 'none',
     validate(text) {
-      const address = parseAddress(text)
-      if (address === undefined) return /^(?:none|no)?$/i.test(text) ? undefined : 'must be an IPv4 address, or none'
+      const address = parseVirtualAddress(text)
+      if (address === undefined)
+        return /^(?:none|no)?$/i.test(text) ? undefined : 'must be an unused IPv4 address, or none'
       return isTaken(address) ? 'must be unused, but a cluster, a Proxmox node or the gateway has it' : undefined
     },
   })
-  return parseAddress(answer) === undefined ? undefined : answer
+  return parseVirtualAddress(answer) === undefined ? undefined : answer
 }
 
 /** Asks for the number of VMs and their sizes. */

@@ -331,6 +331,12 @@ describe('node add, with the endpoint on the only control plane', () => {
     expect(specOf(read()).endpoint).toMatchObject({ host: '10.4.0.9', keptBy: 'kube-vip', certSANs })
   })
 
+  test('answers a single new control plane with the range that works', async () => {
+    const { run, read } = repository()
+    const { status, err } = await run('node', 'add', 'home', 'cp-2')
+    expect([status, err, read()]).toEqual([1, expect.stringContaining('cp-{2..3}'), SPEC])
+  })
+
   test('names a command that gives K3s servers a shared address', async () => {
     const { run, read } = repository(k3s())
     const [, value = ''] = /config set home endpoint '(.*)'/.exec((await run(...ADD)).err) ?? []

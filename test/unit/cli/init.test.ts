@@ -65,7 +65,7 @@ test('leaves room for more VMs in the example runner.yaml, without the gateway a
 
 test('gives a single control plane a virtual address, which is not left for another VM', async () => {
   using repository = temporaryRepository()
-  await slipway(repository.folder, ['init', '--endpoint', '10.4.0.14'])
+  await slipway(repository.folder, ['init', '--endpoint', '10.4.0.14/24'])
   const read = (file: string) => readFileSync(join(repository.folder, file), 'utf8')
   expect(read('clusters/home/cluster.yaml')).toContain('endpoint: { address: 10.4.0.14, managedBy: kube-vip }')
   expect(read('runner.example.yaml')).toMatch(/10\.4\.0\.13,\s+10\.4\.0\.15/)

@@ -32,7 +32,12 @@ export function endpointForMore(
   const { text, spec } = cluster
   if (added === undefined || spec?.endpoint?.keptBy !== 'control-plane') return keepEndpoint(call, text)
   const { spec: after, problems } = reparse(cluster, text)
-  if (problems.some(({ code }) => code === 'spec.even-control-planes')) return { text }
+  const even = problems.find(({ code }) => code === 'spec.even-control-planes')
+  const remedy =
+    'Add two at once, with a name such as `cp-{2..3}`. To replace the only one, use `slipway node replace`.'
+  if (even !== undefined && call.options.host === undefined)
+    throw new Problem({ code: even.code, what: even.what, remedy, retry: 'never' })
+  if (even !== undefined) return { text }
   if (after === undefined || call.options.endpoint !== undefined)
     return shareEndpoint(call, builtSpec(spec), text, added)
   // K3s nodes find the other servers by themselves, so the file is valid as it is.

@@ -42,7 +42,7 @@ export const volumesMove: CommandSpec<MoveOptions> = {
       : await moveClaim({
           ...request,
           claim,
-          to: options.to,
+          to: options.to?.toLowerCase(),
           ignoreUnhealthy: options.ignoreUnhealthy === true,
           async confirm(plan) {
             print(terminalPlan(plan, { steps: false }))
