@@ -34,7 +34,7 @@ export async function kubeletAlive(
 }
 
 /**
- * Waits until the kubelet of a rebooted machine renews its Lease, which also requires a working API server. Returns at
+ * Waits until a machine's kubelet renews its Lease, which also requires a working API server. Returns at
  * once if the machine is not a node.
  * @throws Problem `kube.node-not-back`
  */
@@ -45,9 +45,9 @@ export async function awaitKubelet(node: string, lan: Lan, context: ActionContex
     const now = await heartbeat(node, lan)
     if (now === 'no node' || (before !== undefined && now !== undefined && now !== before)) return undefined
     before ??= now
-    return pending('restarted, waiting for its kubelet', {
+    return pending(`waiting for the kubelet of ${node}`, {
       code: 'kube.node-not-back',
-      what: `${node} restarted, but its kubelet did not report within ${Math.round(withinMs / 60_000)} minutes`,
+      what: `the kubelet of ${node} did not report within ${Math.round(withinMs / 60_000)} minutes`,
       where: node,
       remedy: `Check \`journalctl -u kubelet\` (\`-u k3s\` for K3s) on ${node}.`,
       next: 'apply',

@@ -56,7 +56,10 @@ function describeChanges(plan: HeadlinePlan, beyond: BeyondPlan): string {
     : [joining === 0 ? '' : `${count(joining, 'machine')} ${joining === 1 ? 'joins' : 'join'}`]
   // Only the first count names its noun.
   const subject = (n: number): string => (parts.some((part) => part !== '') ? String(n) : count(n, 'machine'))
-  for (const [impact, one, many] of CHANGES) {
+  // `volumes move` has the impact of a drain, but evicts only the pods of its volumes.
+  const onlyMoves =
+    plan.moves !== undefined && plan.steps.every(({ id }) => /^(?:move-volume|uncordon-node)\//.test(id))
+  for (const [impact, one, many] of onlyMoves ? [] : CHANGES) {
     const changed = plan.machines.filter((m) => m.change === 'changes' && m.impact === impact).length
     if (changed > 0) parts.push(`${subject(changed)} ${changed === 1 ? one : many}`)
   }
@@ -72,7 +75,7 @@ function describeChanges(plan: HeadlinePlan, beyond: BeyondPlan): string {
   if (leaving > 0 && !(areSame && destroysCluster))
     parts.push(`${subject(leaving)} ${leaving === 1 ? 'leaves' : 'leave'}${andDestroyed}`)
   const phrases = parts.filter((part) => part !== '')
-  if (phrases.length === 0 && !areSame) phrases.push('cluster-level changes only')
+  if (phrases.length === 0 && !areSame && !onlyMoves) phrases.push('cluster-level changes only')
   const moved = plan.moves?.length ?? 0
   if (moved > 0) phrases.push(`${count(moved, 'volume')} ${moved === 1 ? 'moves' : 'move'}`)
   const volumes = plan.destroys.filter(({ kind }) => kind === 'volume').length
@@ -135,11 +138,14 @@ export function isDisruptive(impact: Impact): boolean {
 export function clusterChange(plan: PlanView): { readonly summary: string; readonly impact: Impact } | undefined {
   const shared = plan.steps.filter(({ id, machine }) => machine === undefined && !AUXILIARY_STEPS.test(id))
   if (shared.length === 0) return undefined
+  const listed = shared.filter(({ id }) => !ENDPOINT_MOVE_DETAILS.test(id))
   return {
-    summary: shared.map(({ summary }) => summary).join('; '),
+    summary: (listed.length === 0 ? shared : listed).map(({ summary }) => summary).join('; '),
     impact: shared.reduce<Impact>((worst, step) => moreDisruptive(worst, step.impact), 'nothing'),
   }
 }
 
 /** Steps that have no machine but do not change the cluster either. */
 const AUXILIARY_STEPS = /^(?:fetch-image|await-cluster)\//
+/** The summary of `begin-endpoint-move` stands for these. */
+const ENDPOINT_MOVE_DETAILS = /^(?:await-endpoint|store-endpoint|finish-endpoint-move)\//

@@ -7,7 +7,7 @@ import { digestSpec, finalizePlan, type Plan } from '../../model/plan.ts'
 import { isMember, type PlanContext } from '../../planning/context.ts'
 import { PlanDraft } from '../../planning/draft.ts'
 import { labelOf } from '../../volumes/placement/movable.ts'
-import { groupByPod, placeVolumes } from '../../volumes/placement/place.ts'
+import { groupByPod, NOT_CHOSEN, placeVolumes } from '../../volumes/placement/place.ts'
 import { machineImpacts } from '../impacts.ts'
 import { planUncordon } from '../upgrade.ts'
 import { moveRequest } from './decide.ts'
@@ -36,7 +36,11 @@ export function planClaimMove(context: PlanContext, { claim, to, interrupted }: 
   const local = cluster.localPath
   const volume = local?.volumes.find((one) => one.claim === claim && !one.released)
   if (local === undefined || volume === undefined)
-    throw refuse('volume.not-found', 'it has no local-path volume', 'Use a claim from `kubectl get pvc -A`.')
+    throw refuse(
+      'volume.not-found',
+      'no claim of that name has a local-path volume',
+      'Write it as NAMESPACE/NAME, from `kubectl get pvc -A`.',
+    )
   const members = machines.filter(isMember).map(({ machine }) => machine.name)
   if (to !== undefined && !members.includes(to))
     throw refuse('cli.option', `${to} is not a node of ${spec.name}`, `Use one of: ${members.join(', ')}.`)
@@ -71,7 +75,7 @@ export function planClaimMove(context: PlanContext, { claim, to, interrupted }: 
     )
   const request = moveRequest(context, local, from, volumes, undefined)
   const destinations = request.destinations.map((one) =>
-    members.includes(one.name) && (to ?? one.name) === one.name ? one : { ...one, unavailable: 'was not chosen' },
+    members.includes(one.name) && (to ?? one.name) === one.name ? one : { ...one, unavailable: NOT_CHOSEN },
   )
   const { moves, rejections } = placeVolumes(local, volumes.length === 0 ? [] : [{ ...request, destinations }])
   if (rejections[0] !== undefined) {

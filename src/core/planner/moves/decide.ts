@@ -134,7 +134,7 @@ function checkInterrupted({ spec, leaving }: PlanContext, { volumes }: LocalPath
 }
 
 function discardRemedy(machine: string, which: string): string {
-  return `To lose the data instead, set \`discardVolumes: { ${machine}: ${which} }\` in the spec.`
+  return `To lose the data instead, add \`discardVolumes: { ${machine}: ${which} }\` to the spec.`
 }
 
 function loss(

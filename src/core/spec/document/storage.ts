@@ -27,8 +27,13 @@ export const storage = z
 
 const CLAIMS = 'must be `all`, or a list of claims such as [media/cache]'
 
+const claimOrVolume = z
+  .string()
+  .max(320)
+  .regex(/^(?:[^/]+\/|pvc-)[^/]+$/, 'must be a claim with its namespace, such as media/cache')
+
 export const discardVolumes = z
-  .record(dnsLabel, z.union([z.literal('all'), z.array(z.string().max(320)).max(100)], { error: CLAIMS }))
+  .record(dnsLabel, z.union([z.literal('all'), z.array(claimOrVolume).max(100)], { error: CLAIMS }))
   .optional()
   .describe(
     'The local-path volumes to lose instead of moving them, by the name of a machine that you remove: `all`, or a list of `namespace/claim`. Needs deletion approval. See [Replace a machine](../how-to/replace-a-machine.md).',

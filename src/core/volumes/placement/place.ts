@@ -19,6 +19,9 @@ import { meets } from './requirements.ts'
 /** By default the kubelet evicts pods when less than 15% of the file system of its images is free. */
 const FREE_SHARE = 0.15
 
+/** Marks a destination that the user did not ask for, which a rejection leaves out. */
+export const NOT_CHOSEN = 'was not chosen'
+
 /** A node as it will be when the volumes move. */
 export interface Destination extends Pick<NodeFacts, 'labels' | 'taints'> {
   readonly name: string
@@ -74,9 +77,9 @@ export function placeVolumes(facts: LocalPathFacts, requests: readonly MoveReque
       const what = `${cannotMove}: the pod ${blocked.name} ${reason}`
       rejections.push({ request, code: 'plan.volume-pod-pinned', what, remedy })
     } else if (to === undefined) {
-      const all = destinations.map(({ name }, at) => `${name} ${reasons[at]}`)
+      const all = destinations.flatMap(({ name }, at) => (reasons[at] === NOT_CHOSEN ? [] : `${name} ${reasons[at]}`))
       const what = `${cannotMove}: ${listNames(all) || 'no other node remains'}`
-      const remedy = 'Add a machine that the pods can run on and that has room, or change one of these.'
+      const remedy = 'Fix that on one node, or add a machine that has room and that the pods can run on.'
       rejections.push({ request, code: 'plan.volume-no-destination', what, remedy })
     } else moves.push(...volumes.map((volume) => toMove(request, volume, to, pods)))
   }

@@ -7,6 +7,7 @@ import type { Plan } from '../../../../src/core/model/plan.ts'
 import type { RunnerPolicy } from '../../../../src/core/model/runner-policy.ts'
 import { planCluster } from '../../../../src/core/planner/plan-cluster.ts'
 import { planDenials } from '../../../../src/core/policy/runner-denials.ts'
+import { clusterChange } from '../../../../src/core/report/plan-summary.ts'
 import type { BuiltSpec, Endpoint, Machine } from '../../../../src/core/spec/cluster-spec.ts'
 import { parsed } from '../../runner/vm-site.ts'
 import { applied, homeSpec, host, planOf, vm } from '../plan-spec.ts'
@@ -60,6 +61,13 @@ function expectSequence(plan: Plan, ...sequence: readonly string[]): void {
 
 describe('from the address of the only control plane', () => {
   const facts = running(cluster(OWN, undefined, MANAGED))
+
+  test("is one phrase in the plan's Cluster row", () => {
+    const summary = clusterChange(planOf(cluster(VIP, undefined, MANAGED), facts))?.summary ?? ''
+    expect(summary.split('; ').filter((phrase) => phrase.includes(VIP.host))).toEqual([
+      'the API endpoint moves from 10.4.0.11:6443 to 10.4.0.10:6443',
+    ])
+  })
 
   test('moves before two more control planes join, and drains nothing', () => {
     const spec = cluster(VIP, [plane(1), plane(2), plane(3), W_1], MANAGED)

@@ -4,6 +4,7 @@ import type { RunnerPolicy } from '../../../../src/core/model/runner-policy.ts'
 import { createPlanContext } from '../../../../src/core/planner/create-context.ts'
 import { type ClaimMove, planClaimMove } from '../../../../src/core/planner/moves/claim-move.ts'
 import { planDenials } from '../../../../src/core/policy/runner-denials.ts'
+import { headline } from '../../../../src/core/report/plan-summary.ts'
 import { homeSpec } from '../plan-spec.ts'
 import { pod, running, volume } from './cluster.ts'
 
@@ -51,4 +52,11 @@ test('`allow.hosts` must cover both ends of a move', async () => {
   expect(planDenials(plan, facts, undefined, policy)).toMatchObject(
     workers.map(({ address }) => ({ setting: 'allow.hosts', value: address })),
   )
+})
+
+test('reports neither a drain nor the nodes that were not asked for', async () => {
+  const context = createPlanContext(home, blueprint(home), await running(home, { objects: [volume('data', 'w-1')] }))
+  const moveTo = (to: string) => planClaimMove(context, { claim: 'apps/data', to, interrupted: undefined })
+  expect(headline(moveTo('w-2'))).toBe('1 volume moves, nothing is destroyed')
+  expect(() => moveTo('cp-1')).toThrow(/from w-1: cp-1 has the taint [^,]+$/)
 })

@@ -267,7 +267,7 @@ describe('losing a volume', () => {
   })
 
   test('cannot be chosen in advance for a machine that stays', () => {
-    const text = (name: string) => `apiVersion: slipway.dev/v1alpha1
+    const text = (name: string, which: string) => `apiVersion: slipway.dev/v1alpha1
 kind: Cluster
 metadata: { name: home }
 spec:
@@ -275,11 +275,13 @@ spec:
   network: { cni: flannel }
   gitops: { engine: flux }
   machines: [{ name: nuc, role: control-plane, host: 10.4.0.31, user: admin, hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIB3Q0mWbE5lq6v7oYkq1m4l1s8sV2yq3JkXo2c8n0a1B }]
-  discardVolumes: { ${name}: all }
+  discardVolumes: { ${name}: ${which} }
 `
-    const parse = (name: string) =>
-      parseClusterSpec(text(name), 'clusters/home/cluster.yaml', { repository: home.repository })
+    const parse = (name: string, which = 'all') =>
+      parseClusterSpec(text(name, which), 'clusters/home/cluster.yaml', { repository: home.repository })
     expect(parse('nuc').problems.map(({ code }) => code)).toEqual(['spec.discard-volumes'])
+    expect(parse('old', '[media/cache, pvc-1]').problems).toEqual([])
+    expect(parse('old', '[cache]').problems).toMatchObject([{ remedy: expect.stringContaining('media/cache') }])
     expect(parse('old')).toMatchObject({ problems: [], spec: { discardVolumes: { old: 'all' } } })
   })
 })
