@@ -120,7 +120,7 @@ interface Inspection {
   readonly apps?: AppList | undefined
   readonly failingUnits?: readonly string[]
   readonly plan?: Plan
-  /** Notes about what a run would install, which say nothing about the cluster's state. */
+  /** Notes that say nothing about the cluster's state, or that the drift report repeats. */
   readonly planOnlyNotes?: readonly string[]
   readonly drift?: DriftReport
   readonly backup?: BackupState
@@ -167,7 +167,7 @@ async function inspect({ cluster, spec, problems }: ParsedCluster, config: Runne
       failingUnits: await failingUnitLines(config, spec, facts.gitops.status),
     }),
     ...(await recordedUpdates(spec, config)),
-    planOnlyNotes: rootAccessNotes(spec, true),
+    planOnlyNotes: [...rootAccessNotes(spec, true), ...(drift?.differences.flatMap(({ keep }) => keep ?? []) ?? [])],
     ...(drift && { drift }),
     problems: [...planned.problems, ...unreachable, hosts, vms, failure].filter((one) => one !== undefined),
   }

@@ -246,7 +246,7 @@ describe('slipway apply without the app', () => {
     const cores = control.vm(402)!.config['cores']
     control.setConfig(402, { cores: 1 })
     const { out } = await run(['status'])
-    expect(out).toContain('`slipway config set home machines.w-1.cores 1`')
+    expect(out.match(/`slipway config set home machines.w-1.cores 1`/g)).toHaveLength(1)
     expect((await run(['plan'])).out).toMatch(/w-1 was resized in Proxmox.*machines.w-1.cores 1`/)
     expect(out).toMatch(/home has drifted from its spec.*\n +w-1: .*\n +→ Run `slipway apply home`/)
 
