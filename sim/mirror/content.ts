@@ -14,12 +14,12 @@ const patches = (minor: string, last: number): readonly string[] =>
 /** The upstream releases that the mirror serves. Every version has the same stub content. */
 const VERSIONS = {
   flux: patches('2.9', 9),
-  argocd: patches('3.4', 9),
+  argocd: patches('3.4', 10),
   gatewayApi: ['1.3.0', '1.4.1', '1.5.1', '1.6.1'],
   cilium: ['1.18.6', '1.19.3', '1.19.7', ...patches('1.20', 5)],
   calico: ['v3.32.1'],
   calicoWithCrds: ['v3.30.6', 'v3.31.5'],
-  fleet: ['0.15.6', '0.15.7', '0.16.1'],
+  fleet: ['0.15.6', '0.15.7', '0.15.8', '0.16.1'],
   rancher: ['2.15.2', '2.15.3'],
   sopsOperator: ['0.28.0'],
   k3s: ['1.34', '1.35', '1.36', '1.37'].flatMap((minor) => patches(minor, 12)).map((version) => `${version}+k3s1`),

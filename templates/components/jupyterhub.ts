@@ -23,7 +23,7 @@ import { at, defineComponent, incompatible, type ValidationContext } from './sha
 import { componentSchema, storageClassName } from './shared/fields.ts'
 import { defaultHostName, hasCertificate, hostRoute, ingressProvider } from './shared/routing.ts'
 
-const CHART: Chart = { name: 'jupyterhub', repository: 'https://hub.jupyter.org/helm-chart/', version: '4.4.0' }
+const CHART: Chart = { name: 'jupyterhub', repository: 'https://hub.jupyter.org/helm-chart/', version: '4.4.4' }
 
 const userVolume = z.strictObject({ class: storageClassName, size: volumeSize.describe('Volume size.') })
 

@@ -22,7 +22,7 @@ export const KNOWN_CHARTS: Readonly<Record<string, { readonly version: string; r
   'ceph-csi-cephfs': { version: '3.15.0' },
   'csi-driver-nfs': { version: '4.13.6' },
   'dcgm-exporter': { version: '4.6.0' },
-  jupyterhub: { version: '4.4.0' },
+  jupyterhub: { version: '4.4.4' },
   'nvidia-device-plugin': { version: '0.18.0' },
   velero: { version: '12.2.1' },
   cilium: { version: '1.18.4' },

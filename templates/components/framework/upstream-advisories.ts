@@ -7,16 +7,37 @@ import { ifNetworkManaged } from '../shared/known-cluster.ts'
 
 /** Warns of versions with a known fault, and of those that get no more fixes. None of them blocks a plan. */
 export function upstreamAdvisories(spec: ClusterSpec, components: readonly Component[]): readonly Advisory[] {
-  const faults = components.flatMap(({ name, source }) => {
-    if (source.from !== 'chart' || !Object.hasOwn(spec.components, name)) return []
-    const known = knownFault(name, source.version)
-    if (known === undefined) return []
-    return {
-      what: `\`${name}\` ${source.version} ${known.fault}`,
-      remedy: `Set \`components.${name}.version\` to ${known.fix}. That restarts ${known.restarts}`,
-    }
-  })
-  return [...faults, ...ifNetworkManaged(spec, (built) => [...endedKubernetes(built), ...containerdAdvisories(built)])]
+  const faults = components.flatMap(({ name, source }) =>
+    source.from === 'path' || !Object.hasOwn(spec.components, name)
+      ? []
+      : faultAdvisory(name, source.version, `components.${name}.version`),
+  )
+  return [
+    ...faults,
+    ...engineFault(spec),
+    ...ifNetworkManaged(spec, (built) => [
+      ...faultAdvisory(built.network.cni.kind, built.network.cni.version, 'network.cni.version'),
+      ...endedKubernetes(built),
+      ...containerdAdvisories(built),
+    ]),
+  ]
+}
+
+function faultAdvisory(name: string, version: string, setting: string): readonly Advisory[] {
+  const known = knownFault(name, version)
+  if (known === undefined) return []
+  return [
+    {
+      what: `\`${name}\` ${version} ${known.fault}`,
+      remedy: `Set \`${setting}\` to ${known.fix}. That restarts ${known.restarts}`,
+    },
+  ]
+}
+
+/** Rancher selects the version of its own Fleet, so Rancher's fault covers that. */
+function engineFault({ gitops, components }: ClusterSpec): readonly Advisory[] {
+  if (gitops.engine === 'none' || (gitops.engine === 'fleet' && components.rancher !== undefined)) return []
+  return faultAdvisory(gitops.engine, gitops.version, 'gitops.version')
 }
 
 function endedKubernetes({ kubernetes }: BuiltSpec): readonly Advisory[] {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { parseClusterSpec } from '../../../src/blueprint/spec.ts'
 import { resolveFromBundle, resolveVersions } from '../../../src/blueprint/versions.ts'
-import { KNOWN_FAULTS, knownFault } from '../../../src/core/catalog/known-faults.ts'
+import { knownFault } from '../../../src/core/catalog/known-faults.ts'
 import { markedVersion } from '../../../src/core/gitops/bundle-directory.ts'
 import { type Facts, noFacts } from '../../../src/core/model/facts.ts'
 import { rootAccessChanges } from '../../../src/core/policy/root-access.ts'
@@ -14,9 +14,15 @@ const FILE = 'clusters/home/cluster.yaml'
 const repository = { sshUrl: REPOSITORY_URL, branch: 'main', knownHosts: [] }
 const HEAD = 'apiVersion: slipway.dev/v1alpha1\nkind: Cluster\nmetadata: { name: home }\nspec:\n'
 
-const built = ({ components = '', engine = 'flux', kubernetes = 'version: 1.36', rest = '' }): string => `${HEAD}
+const built = ({
+  components = '',
+  engine = 'flux',
+  kubernetes = 'version: 1.36',
+  cni = 'flannel',
+  rest = '',
+}): string => `${HEAD}
   kubernetes: { distribution: kubeadm, ${kubernetes} }
-  network: { pods: 10.244.0.0/16, services: 10.96.0.0/16, cni: { kind: flannel } }
+  network: { pods: 10.244.0.0/16, services: 10.96.0.0/16, cni: { kind: ${cni} } }
   providers:
     pve: { kind: proxmox, connection: lab, image: debian-13, storage: local-lvm, bridge: vmbr0, gateway: 10.4.0.1 }
   machines:
@@ -46,16 +52,20 @@ test.each([
   ['longhorn', '1.14.0', undefined],
   ['rancher', 'v2.14.6', '2.14.7'],
   ['authentik', '2026.2.4', '2026.5.9'],
+  ['traefik', '41.6.0', undefined],
+  ['valkey', '8.0.4', '8.1.10'],
+  ['valkey', '9.0.4', '9.0.5'],
+  ['cilium', '1.20.1', undefined],
   ['constructor', '1.0.0', undefined],
 ])('the fix for %s %s is %s', (component, version, fix) => {
   expect(knownFault(component, version)?.fix).toBe(fix)
 })
 
-test('no default has a known fault', () => {
+test('no raised default has a known fault', () => {
   const backup = 'backup: { volumes: { s3: { endpoint: "https://s3.example.org", bucket: volumes, secret: s3 } } }'
-  const components = `${WEB}, longhorn: { default: true }, rancher: { host: r.example.org }, authentik: { host: a.example.org, storage: { size: 5Gi } }`
+  const components = `${WEB}, longhorn: { default: true }, rancher: { host: r.example.org }, authentik: { host: a.example.org, storage: { size: 5Gi } }, jupyterhub: { auth: dummy }`
   const { bundle } = blueprint(parse(built({ components, rest: backup })))
-  for (const name of Object.keys(KNOWN_FAULTS))
+  for (const name of ['authentik', 'jupyterhub', 'longhorn', 'rancher', 'velero'])
     expect(knownFault(name, markedVersion(bundle, name) ?? '0')).toBeUndefined()
 })
 
@@ -63,6 +73,32 @@ test('a pinned version with a fault gets a warning that names the fix', () => {
   const pinned = parse(built({ components: 'longhorn: { version: 1.12.1 }' }))
   expect(warnings(pinned)).toMatch(/1\.12\.1 can lose acknowledged writes.*to 1\.12\.2\. That restarts/)
   expect(warnings(parse(built({ components: 'longhorn: {}' })))).toBe('')
+})
+
+test.each<[string, string, (version: string) => Parameters<typeof built>[0]]>([
+  ['gitops.version', '3.4.10', (version) => ({ engine: `argocd, ${version || 'version: 3.4'}` })],
+  ['gitops.version', '0.15.8', (version) => ({ engine: `fleet, ${version || 'version: 0.15'}` })],
+  [
+    'network.cni.version',
+    '1.19.6',
+    (version) => ({ kubernetes: 'version: 1.35, runtime: crio', cni: `cilium, ${version || 'version: 1.19'}` }),
+  ],
+  [
+    'components.traefik.version',
+    '41.5.0',
+    (version) => ({ components: WEB.replace('traefik: {}', `traefik: { ${version} }`) }),
+  ],
+  ['components.valkey.version', '8.1.10', (version) => ({ components: `valkey: { ${version} }` })],
+])('a default with a fault gets a warning until `%s` is %s', (setting, fix, settings) => {
+  expect(warnings(parse(built(settings(''))))).toContain(`Set \`${setting}\` to ${fix}. That restarts`)
+  expect(warnings(parse(built(settings(`version: ${fix}`))))).toBe('')
+})
+
+test('the warning about an engine follows the version that runs', () => {
+  const spec = parse(built({ engine: 'argocd' }))
+  const running = (argocd: string) => warnings(resolveVersions(spec, { ...noFacts('home'), lastVersions: { argocd } }))
+  expect(running('3.4.9')).toContain('`argocd` 3.4.9 lets')
+  expect(running('3.4.13')).toBe('')
 })
 
 test.each([
@@ -113,6 +149,10 @@ describe('a Rancher that provides the engine', () => {
     expect(warnings(resolved)).toContain('Set `components.rancher.version` to 2.15.3')
     expect(resolveVersions(resolved, running('rancher-2.15.2'))).toBe(resolved)
     expect(blueprint(resolveFromBundle(withRancher(''), earlier.bundle)).bundle).toEqual(earlier.bundle)
+  })
+
+  test('gets no advice to set `gitops.version`, which it rejects', () => {
+    expect(warnings(withRancher(''))).not.toContain('gitops.version')
   })
 
   test('follows its setting, and is not held with another engine', () => {
