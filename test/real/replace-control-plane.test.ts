@@ -9,6 +9,7 @@ import {
   ledgerApp,
   ledgerClient,
   LOCAL_PATH,
+  ONE_APPROVAL,
   openAdminKey,
   watchApi,
 } from './replacement-story.ts'
@@ -37,7 +38,7 @@ describe('a cluster of one node on Debian 12', skipWithout(missingForComponents(
       .spec(0, more)
       .replace('distribution: kubeadm,', 'distribution: kubeadm, firewall: managed,')
       .replace('      pool: slipway\n', `      pool: slipway\n      authorizedKeys: ${authorized}\n`)
-    await cluster.apply(spec, { 'clusters/home/apps/ledger.yaml': ledgerApp('cp-1') })
+    await cluster.apply(spec, { ...ONE_APPROVAL, 'clusters/home/apps/ledger.yaml': ledgerApp('cp-1') })
   })
   afterEach(async ({ task }) => {
     if (task.result?.state === 'fail') await cluster.explainFailure()

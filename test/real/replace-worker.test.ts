@@ -11,6 +11,7 @@ import {
   ledgerApp,
   ledgerClient,
   LOCAL_PATH,
+  ONE_APPROVAL,
   watchApi,
 } from './replacement-story.ts'
 
@@ -52,7 +53,10 @@ describe('a worker with local volumes', skipWithout(missingForComponents(OPTIONS
 
   beforeAll(async () => {
     cluster = await openComponentCluster(OPTIONS)
-    await cluster.apply(cluster.spec(1, SETTINGS), { 'clusters/home/apps/ledger.yaml': ledgerApp('w-1') })
+    await cluster.apply(cluster.spec(1, SETTINGS), {
+      ...ONE_APPROVAL,
+      'clusters/home/apps/ledger.yaml': ledgerApp('w-1'),
+    })
   })
   afterEach(async ({ task }) => {
     if (task.result?.state === 'fail') await cluster.explainFailure()

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { localPath } from '../../lab/artifacts/local-path.ts'
 import { newSshKey } from '../../src/secrets/ssh-key.ts'
+import { starterPolicy } from '../../templates/starters/repository.ts'
 import type { ComponentCluster } from './component-cluster.ts'
 import { type DatabaseClient, startWriter, type Writer } from './database-clients.ts'
 import { FILE, REPOSITORY } from './environment.ts'
@@ -22,6 +23,9 @@ export const LOCAL_PATH = {
   artifact: localPath,
   user: 'root',
 } as const
+
+/** The policy of a user who works alone. */
+export const ONE_APPROVAL = { 'slipway.policy.yaml': starterPolicy(1).replace('coolingOff: 10m', 'coolingOff: 0s') }
 
 /** The spec in the checkout. */
 export const currentSpec = ({ checkout }: ComponentCluster): string => readFileSync(join(checkout.folder, FILE), 'utf8')
