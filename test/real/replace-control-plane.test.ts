@@ -55,14 +55,19 @@ describe('a cluster of one node on Debian 12', skipWithout(missingForComponents(
     await using ledger = await keepWriting(cluster, 'ledger', ledgerClient(...addresses))
     using api = watchApi(...addresses)
 
-    const { plan } = await applyCommands(cluster, 'successor', 'slipway node replace home cp-1 --image debian-13', {
-      step: 'drain-node/cp-1',
-      afterMs: 1_000,
-    })
+    await applyCommands(
+      cluster,
+      'successor',
+      'slipway node replace home cp-1 --image debian-13',
+      {
+        step: 'demote-control-plane/cp-1',
+        afterMs: 1_000,
+      },
+      ['default/ledger'],
+    )
 
     console.log(`The API: longest gap ${api.longestGapSeconds()} s`)
     expect(await ledger.lostWrites()).toEqual([])
-    expect(plan).toContain('default/ledger')
     expect(proxmox.control.vms().map(({ config }) => config['name'])).not.toContain('cp-1')
     expect(await kubectl("get namespace kube-system -o 'jsonpath={.metadata.uid}'")).toBe(uid)
     expect(await kubectl("get nodes -o 'jsonpath={..osImage}'")).toMatch(/^Debian GNU\/Linux 13[^D]*$/)

@@ -87,10 +87,16 @@ describe('a worker with local volumes', skipWithout(missingForComponents(OPTIONS
     const before = await claims()
     using api = watchApi(host)
 
-    const { plan } = await applyCommands(cluster, 'successor', 'slipway node replace home w-1', {
-      step: `move-volume/${volume.name}`,
-      afterMs: 5_000,
-    })
+    const { plan } = await applyCommands(
+      cluster,
+      'successor',
+      'slipway node replace home w-1',
+      {
+        step: `move-volume/${volume.name}`,
+        afterMs: 2_000,
+      },
+      ['default/ledger', 'postgresql/postgresql-1'],
+    )
 
     console.log(`The API: longest gap ${api.longestGapSeconds()} s`)
     expect([await ledger.lostWrites(), await database.lostWrites()]).toEqual([[], []])
