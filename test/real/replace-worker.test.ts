@@ -95,7 +95,7 @@ describe('a worker with local volumes', skipWithout(missingForComponents(OPTIONS
         step: `move-volume/${volume.name}`,
         afterMs: 2_000,
       },
-      ['default/ledger', 'postgresql/postgresql-1'],
+      ['default/ledger', 'postgresql/postgresql-1', 'postgresql/primary'],
     )
 
     console.log(`The API: longest gap ${api.longestGapSeconds()} s`)

@@ -33,7 +33,7 @@ export const currentSpec = ({ checkout }: ComponentCluster): string => readFileS
 /**
  * Opens a pull request with what the commands changed, merges it, approves its run if that waits, and expects it to be done.
  * @param killAt - Where the runner is killed and started again.
- * @param claims - The plan must name these. Facts that are a minute old can predate a new volume.
+ * @param objects - The plan must name these, because facts that are a minute old can predate a new volume or budget.
  * @returns the plan's comment and the run's.
  */
 export async function applyCommands(
@@ -41,15 +41,15 @@ export async function applyCommands(
   branch: string,
   commands: string,
   killAt?: Pick<Fault, 'step' | 'afterMs'>,
-  claims: readonly string[] = [],
+  objects: readonly string[] = [],
 ): Promise<{ readonly plan: string; readonly run: string }> {
   const { site, checkout } = cluster
   const pull = await propose(cluster, branch, commands)
-  const namesClaims = (body: string): boolean => claims.every((claim) => body.includes(claim))
-  if (!namesClaims(await site.plan(pull))) await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway plan')
+  const namesAll = (body: string): boolean => objects.every((name) => body.includes(name))
+  if (!namesAll(await site.plan(pull))) await site.forge.comment(REPOSITORY, pull.number, 'ada', '/slipway plan')
   const plan = await cluster.until('the plan', async () => {
     const body = await site.plan(pull)
-    expect(body).toSatisfy(namesClaims)
+    expect(body).toSatisfy(namesAll)
     return body
   })
   console.log(plan)
