@@ -113,7 +113,8 @@ describe('a worker with local volumes', skipWithout(missingForComponents(OPTIONS
       (await on('w-2', 'find /var/lib/local-path -mindepth 1 -maxdepth 1')).split('\n')
     const before = await directories()
     expect(before).toContain(path)
-    const files = { 'clusters/home/apps/ledger.yaml': null }
+    // Flux prunes nothing if the whole directory is gone.
+    const files = { 'clusters/home/apps/ledger.yaml': null, 'clusters/home/apps/kustomization.yaml': 'resources: []\n' }
     await cluster.site.forge.commit(REPOSITORY, { branch: 'main', author: 'ada', files })
     await cluster.until('the release', async () =>
       expect(await cluster.kubectl('get', 'pv', name, '-o', 'jsonpath={.status.phase}')).toBe('Released'),
