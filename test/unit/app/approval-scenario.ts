@@ -1,5 +1,5 @@
 import { claim } from '../../support/manifests.ts'
-import { emptyFacts, enrolled } from './fake-runner.ts'
+import { enrolled, factsWithStrays } from './fake-runner.ts'
 import { type Harness, harness } from './harness.ts'
 import { merged } from './scenario.ts'
 
@@ -40,5 +40,5 @@ export function factsWithVms(names: readonly string[]) {
     name,
     disks,
   }))
-  return { ...emptyFacts('home'), strays }
+  return factsWithStrays(strays)
 }

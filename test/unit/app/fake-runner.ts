@@ -134,3 +134,14 @@ export function numbered(bodies: readonly RunEventBody[], first = 1): readonly R
 export function emptyFacts(cluster: string, runner = 'closet', takenAt = '2026-11-21T12:00:00.000Z'): Facts {
   return { ...noFacts(cluster), runner, takenAt }
 }
+
+/** An interrupted first build of `home`, with VMs that have since left the spec, so that the plan destroys them. */
+export function factsWithStrays(strays: Facts['strays']): Facts {
+  const disks = [{ volume: 'local-zfs:vm-401-disk-0', sizeGiB: 40 }]
+  const vm = { connection: 'lab', node: 'pve1', vmid: 401, name: 'cp-1', cores: 4, memoryMiB: 8192, disks }
+  return {
+    ...emptyFacts('home'),
+    machines: { 'cp-1': { vm: { ...vm, owner: 'this-cluster', running: false } } },
+    strays,
+  }
+}

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { reconcileCluster } from '../../../src/app/jobs/reconcile-cluster.ts'
 import { type ClusterDocument, keys } from '../../../src/app/state/documents.ts'
 import { updateDocument } from '../../../src/app/state/update-document.ts'
-import { emptyFacts, enrolled } from './fake-runner.ts'
+import { enrolled, factsWithStrays } from './fake-runner.ts'
 import { harness, homeSpec } from './harness.ts'
 import { jobOf, merged, SPEC } from './scenario.ts'
 
@@ -51,7 +51,7 @@ test('a looser .yml policy that an earlier release ignored does not start a wait
   const runner = await enrolled(h)
   const number = await merged(h)
   const stray = { connection: 'lab', node: 'pve1', vmid: 499, name: 'w-9', disks: [{ volume: 'v', sizeGiB: 40 }] }
-  await runner.facts({ ...emptyFacts('home'), strays: [stray] })
+  await runner.facts(factsWithStrays([stray]))
   await h.drain()
   const approve = () =>
     h.hint({ kind: 'comment-added', number, commentId: h.forge.say(number, 'ada', '/slipway apply') })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { emptyFacts, enrolled } from './fake-runner.ts'
+import { enrolled, factsWithStrays } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
 import { jobOf, lastReply, merged, openAndPlan } from './scenario.ts'
 
@@ -15,7 +15,7 @@ async function withStray(): Promise<Harness> {
   h.forge.push('main', { [POLICY]: policy('  apply: { people: [ada, grace] }') })
   await merged(h)
   const stray = { connection: 'lab', node: 'pve1', vmid: 499, name: 'w-9', disks: [{ volume: 'v', sizeGiB: 40 }] }
-  await runner.facts({ ...emptyFacts('home'), strays: [stray] })
+  await runner.facts(factsWithStrays([stray]))
   await h.drain()
   return h
 }

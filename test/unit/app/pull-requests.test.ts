@@ -7,7 +7,7 @@ import { receiveWebhook } from '../../../src/app/events/receive-webhook.ts'
 import { Problem } from '../../../src/core/base/problem.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { applied } from '../core/plan-spec.ts'
-import { emptyFacts, enrolled, numbered } from './fake-runner.ts'
+import { emptyFacts, enrolled, factsWithStrays, numbered } from './fake-runner.ts'
 import { harness, homeSpec } from './harness.ts'
 import { jobOf, lastReply, merged, openAndPlan, pullRequestOf, replies, SPEC } from './scenario.ts'
 
@@ -346,18 +346,15 @@ describe('after the merge', () => {
     const h = await harness()
     const runner = await enrolled(h)
     const number = await openAndPlan(h)
-    const facts = {
-      ...emptyFacts('home'),
-      strays: [
-        {
-          connection: 'lab',
-          node: 'pve1',
-          vmid: 499,
-          name: 'w-9',
-          disks: [{ volume: 'local-zfs:vm-499-disk-0', sizeGiB: 40 }],
-        },
-      ],
-    }
+    const facts = factsWithStrays([
+      {
+        connection: 'lab',
+        node: 'pve1',
+        vmid: 499,
+        name: 'w-9',
+        disks: [{ volume: 'local-zfs:vm-499-disk-0', sizeGiB: 40 }],
+      },
+    ])
     // These facts arrive too late to be reviewed.
     await runner.facts(facts)
     h.forge.merge(number)
@@ -389,7 +386,7 @@ describe('after the merge', () => {
     h.forge.people.set('grace', 'write')
     const number = await merged(h)
     const stray = { connection: 'lab', node: 'pve1', vmid: 499, name: 'w-9', disks: [{ volume: 'v', sizeGiB: 40 }] }
-    await runner.facts({ ...emptyFacts('home'), strays: [stray] })
+    await runner.facts(factsWithStrays([stray]))
     await h.drain()
     const say = async (who: string): Promise<unknown> => {
       const commentId = h.forge.say(number, who, '/slipway apply')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { emptyFacts, enrolled, type FakeRunner, numbered } from './fake-runner.ts'
+import { enrolled, factsWithStrays, type FakeRunner, numbered } from './fake-runner.ts'
 import { type Harness, harness } from './harness.ts'
 import { jobOf, lastReply, merged } from './scenario.ts'
 
@@ -80,7 +80,7 @@ test('a late apply command does not approve a plan that was published after it',
   const goes = async (...names: readonly string[]): Promise<void> => {
     h.advance(1_000)
     const strays = names.map((name, at) => ({ ...stray, name, vmid: stray.vmid - at }))
-    await runner.facts({ ...emptyFacts('home'), strays })
+    await runner.facts(factsWithStrays(strays))
     await h.drain()
   }
   await goes('w-9')

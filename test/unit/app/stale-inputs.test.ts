@@ -3,7 +3,7 @@ import type { FactsDocument, RunnerDocument } from '../../../src/app/state/docum
 import { RETENTION_MS, keys } from '../../../src/app/state/documents.ts'
 import { syncDefaultBranch } from '../../../src/app/sync/sync-default-branch.ts'
 import { createToken } from '../../../src/app/runner-api/enroll-runner.ts'
-import { emptyFacts, enrolled, GIT_KEY, numbered } from './fake-runner.ts'
+import { emptyFacts, enrolled, factsWithStrays, GIT_KEY, numbered } from './fake-runner.ts'
 import { type Harness, harness, homeSpec } from './harness.ts'
 import { jobOf, merged, openAndPlan, SPEC } from './scenario.ts'
 
@@ -71,7 +71,7 @@ test('cancelling clears the approvals', async () => {
   const runner = await enrolled(h)
   h.forge.people.set('grace', 'write')
   const number = await merged(h)
-  await runner.facts({ ...emptyFacts('home'), strays: [stray] })
+  await runner.facts(factsWithStrays([stray]))
   await h.drain()
   await say(h, number, 'ada', '/slipway apply')
   expect(await say(h, number, 'grace', '/slipway apply')).toBe('policy.cooling-off')

@@ -36,7 +36,17 @@ async function withImported(work: (site: ReturnType<typeof importedSite>) => Pro
 
 /** Every function of the LAN's clients, by path. The other members hold the runner's own state, or only code. */
 function clientsOf(lan: ClusterLan): readonly (readonly [string, () => unknown])[] {
-  const local = ['spec', 'keys', 'backups', 'engine', 'clock', 'distribution', 'providers', 'remote.close']
+  const local = [
+    'spec',
+    'keys',
+    'backups',
+    'engine',
+    'clock',
+    'distribution',
+    'providers',
+    'leavingControlPlanes',
+    'remote.close',
+  ]
   const functions = (value: unknown, path: readonly string[]): ReturnType<typeof clientsOf> => {
     if (local.includes(path.join('.'))) return []
     if (typeof value === 'function') return [[path.join('.'), () => value()]]
