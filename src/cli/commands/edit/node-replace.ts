@@ -4,8 +4,7 @@ import { writtenPath } from '../../../core/parser/edit/key-path.ts'
 import { setMachineFields } from '../../../core/parser/edit/machine-ranges.ts'
 import { flowText, parseYaml, setValue } from '../../../core/parser/edit/splice.ts'
 import type { BuiltSpec, Machine } from '../../../core/spec/cluster-spec.ts'
-import { hostSchema } from '../../../core/spec/providers/existing-host.ts'
-import { vmSchema } from '../../../core/spec/providers/proxmox.ts'
+import { VM_FIELDS } from '../../../core/spec/providers/index.ts'
 import type { Path } from '../../../core/spec/yaml-value.ts'
 import type { Call } from '../../call.ts'
 import type { CommandSpec } from '../../command.ts'
@@ -20,7 +19,6 @@ import { ENDPOINT_OPTION, keepEndpoint, shareEndpoint } from './shared-endpoint.
 
 type ReplaceOptions = MachineOptions & { readonly name?: string; readonly image?: string }
 
-const VM_FIELDS = Object.keys(vmSchema.shape).filter((field) => !(field in hostSchema.shape))
 const MAX_LISTED_LINES = 10
 
 export const nodeReplace: CommandSpec<ReplaceOptions> = {

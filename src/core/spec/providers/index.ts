@@ -11,6 +11,9 @@ export { placeholderMachine, placeholderProviderFields } from './proxmox.ts'
 const provider = z.discriminatedUnion('kind', [proxmoxSchema])
 const machine = z.union([vmSchema, hostSchema])
 
+/** The fields of a machine that an existing host does not have. */
+export const VM_FIELDS: readonly string[] = Object.keys(vmSchema.shape).filter((field) => !(field in hostSchema.shape))
+
 /** An entry of `spec.providers`, resolved. */
 export type Provider = ProxmoxProvider
 export type Machine = VirtualMachine | ExistingHost
@@ -27,7 +30,7 @@ export const providers = z
   )
   .default({})
   .describe(
-    'Where VMs are created, keyed by a name of your choice. Credentials never go here. Changes apply only to VMs that are created afterwards.',
+    'Where VMs are created, keyed by a name of your choice. Credentials never go here. Changes apply only to VMs that are created afterwards, except for `authorizedKeys`, `nameservers` and `searchDomain`.',
   )
 
 export const machines = z
