@@ -9,6 +9,7 @@ import { clusterDirectory } from '../../../runner/state/file-keys.ts'
 import { lockOutJobs, tryLockForJob } from '../../../runner/state/job-lock.ts'
 import { readMaintenance } from '../../../runner/state/maintenance.ts'
 import { lockWriter } from '../../../runner/state/writer-lock.ts'
+import { onNode } from '../../../src/core/volumes/move.ts'
 import { readVolume } from '../../../src/core/volumes/objects.ts'
 import { newSshKey } from '../../../src/secrets/ssh-key.ts'
 import { type E2eEnvironment, e2eEnvironment, FILE } from '../../e2e/environment.ts'
@@ -155,11 +156,13 @@ test('`volumes move` asks first, and cancels or completes an interrupted move', 
     const data = moveEntry({ volume: 'pvc-data', from: 'w-1', to: 'w-2', verified: true, object }, 'set')
     await kubectl(`patch configmap slipway -n slipway-system --type=merge -p ${JSON.stringify({ data })}`)
     await kubectl('annotate node w-1 slipway.dev/drained=move')
-    await kubectl('cordon w-1')
+    // The simulated `kubectl cordon` also sets a taint, which only `kubectl uncordon` removes.
+    await kubectl('patch node w-1 --type=merge -p {"spec":{"unschedulable":true}}')
     await kubectl('delete pv pvc-data')
   }
   await store(object)
   onTestFinished(async () => void (await kubectl('delete pv pvc-data')))
+  onTestFinished(async () => void (await kubectl('uncordon w-1')))
   const asked = await volumes('move home apps/data')
   expect(asked).toMatchObject({ status: 1, out: expect.stringMatching(/apps\/data .* w-2/) })
   expect(asked.err).toContain('volume.not-confirmed')
@@ -173,7 +176,9 @@ test('`volumes move` asks first, and cancels or completes an interrupted move', 
   expect(await volumes('move home apps/data --cancel')).toMatchObject({ status: 0 })
   expect([await nodeOfVolume(), await isCordoned('w-1')]).toEqual(['w-1', false])
 
+  // A copy that is not bound yet is compared again, which simulated hosts cannot do.
   await interrupt()
+  await store(onNode(object, 'w-2'))
   const resumed = await volumes('move home apps/data --yes --json')
   expect([resumed.status, applied(resumed)]).toEqual([0, ['move-volume/pvc-data', 'uncordon-node/w-1']])
   expect([await nodeOfVolume(), await isCordoned('w-1')]).toEqual(['w-2', false])
