@@ -11,6 +11,8 @@ import { predates, unitKey } from './progress.ts'
 const EARLIER_FAILURE_MS = MINUTE_MS
 /** If the engine names no commit, it may not have fetched this one yet. Argo CD polls every three minutes. */
 const UNFETCHED_MS = 5 * MINUTE_MS
+/** An engine may fail at a new commit before the app has listed its rollout. */
+const UNLISTED_MS = MINUTE_MS
 
 interface Blame extends BlameContext {
   readonly rollout: Rollout
@@ -33,7 +35,7 @@ function attributed(fault: ObjectFault, blame: Blame): Attributed {
   // An image that this commit names is its own fault, even if the one before it was missing too.
   const namesImage =
     isImageFault(symptom) && rollout.scope.objects.some((one) => objectKey(one) === symptom.object && !one.keeps)
-  const by = namesImage ? undefined : brokenBy(symptom, blame)
+  const by = namesImage ? undefined : brokenBy(symptom, earlier)
   if (by !== undefined || symptom.reason === 'StuckPod') return blocked(symptom, by, EARLIER_FAILURE_MS)
   // Nothing tells which object a hook or a unit as a whole fails on.
   if (rollout.scope.units.some((unit) => !unit.opaque && unitKey(unit) === ofUnit)) return { symptom }
@@ -55,11 +57,18 @@ function attributed(fault: ObjectFault, blame: Blame): Attributed {
 }
 
 /** The earlier rollout that has failed in the same way. A stuck pod is left over from any failure of its workload. */
-function brokenBy({ object, reason }: Symptom, { earlier }: Blame): string | undefined {
+function brokenBy({ object, reason }: Symptom, earlier: readonly RolloutObservation[]): string | undefined {
   const failed = earlier.map(({ rollout }) => rollout).filter(({ result }) => result?.state === 'failed')
   return failed.find(({ result }) =>
     result?.faults.some((one) => one.object === object && [one.reason, 'StuckPod'].includes(reason)),
   )?.commit
+}
+
+/** If the engine rejects an object that a commit has changed, no commit that leaves it alone is the cause. */
+function rejectedBy(symptom: Symptom, { rollout, earlier }: Blame): string | undefined {
+  const changesIt = ({ scope }: Rollout): boolean => scope.objects.some((one) => objectKey(one) === symptom.object)
+  const changing = earlier.filter((one) => changesIt(one.rollout))
+  return brokenBy(symptom, changing) ?? (changesIt(rollout) ? undefined : brokenBy(symptom, earlier))
 }
 
 function blocked(symptom: Symptom, by: string | undefined, atLeastMs = 0): Attributed {
@@ -93,11 +102,13 @@ function unitSymptoms({ unit, status, phase }: UnitObservation, blame: Blame): A
     ? { object: objectKey(unit), reason: 'AwaitsOtherUnit', graceMs: Infinity }
     : { ...failure.symptom, unit: objectKey(unit) }
   const staleMs = failure.commits.length > 0 ? 0 : unit.followsGit ? UNFETCHED_MS : EARLIER_FAILURE_MS
-  const by = brokenBy(symptom, blame)
+  const by = rejectedBy(symptom, blame)
   if (by !== undefined || predates(failure.since, rollout)) return [blocked(symptom, by, staleMs)]
   const culprit = unitCulprit(unit, symptom, blame)
   const cause = culprit && !cannotBreakWebhook(culprit, symptom) ? culprit.commit : undefined
-  return [cause === rollout.commit ? { symptom } : blocked(symptom, cause, staleMs)]
+  const isListed = failure.commits.every((commit) => blame.all.some((one) => one.rollout.commit === commit))
+  const timed = isListed ? symptom : { ...symptom, graceMs: Math.max(symptom.graceMs, UNLISTED_MS) }
+  return [cause === rollout.commit ? { symptom: timed } : blocked(timed, cause, staleMs)]
 }
 
 /** Flux dry-runs all objects before it applies any, so a webhook for an untouched kind was down before the commit. */

@@ -122,6 +122,24 @@ describe('blame', () => {
     expect(await site.watch(0)).toMatchObject([{ state: 'blocked', by: commit(2) }, { state: 'failed' }])
   })
 
+  test('an error at a commit that the app has not listed yet is not blamed on an earlier merge', async () => {
+    const site = story(rollout(1, ['Service a']))
+    site.failed(2, IMMUTABLE)
+    expect(await site.states(30)).toEqual(['watching'])
+    site.merge(rollout(2, [WEB]))
+    expect(await site.watch(0)).toMatchObject([{ state: 'blocked', by: commit(2) }, { state: 'failed' }])
+  })
+
+  test('a merge whose object is rejected fails, even if an earlier one got the blame while the app was down', async () => {
+    const site = story(rollout(1, ['Service a']))
+    site.failed(2, IMMUTABLE)
+    expect(await site.states(600)).toEqual(['failed'])
+    site.merge(rollout(2, [WEB]))
+    site.merge(rollout(3, ['Service c']))
+    site.failed(3, IMMUTABLE)
+    expect((await site.watch(0)).slice(1)).toMatchObject([{ state: 'failed' }, { state: 'blocked', by: commit(2) }])
+  })
+
   test('an error that names no object goes to the merge that broke a file', async () => {
     const site = story(rollout(1, ['Service a']), rollout(2, [], [{ ...APPS, invalid: true }]))
     site.failed(2, 'kustomize build failed: accumulating resources', 'BuildFailed')
