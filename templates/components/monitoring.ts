@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { valueAt } from '../../src/core/base/records.ts'
 import type { Advisory } from '../../src/core/model/blueprint.ts'
-import type { Component } from '../../src/core/model/component.ts'
+import type { Component, Credential } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
 import { duration, hostName } from '../../src/core/spec/notation.ts'
 import { engineChart, hasOptionalMachine } from './engine-component.ts'
@@ -54,15 +54,17 @@ export const monitoring = defineComponent('monitoring', {
   render,
 })
 
-function grafanaHost(spec: ClusterSpec, { host }: Settings): string | undefined {
-  return host ?? defaultHostName(spec, 'grafana')
+const hasGrafana = (settings: Settings): boolean => valueAt(settings, 'values', 'grafana', 'enabled') !== false
+
+function grafanaHost(spec: ClusterSpec, settings: Settings): string | undefined {
+  return hasGrafana(settings) ? (settings.host ?? defaultHostName(spec, 'grafana')) : undefined
 }
 
 /** `storage` cannot imply Grafana's volume: mounting it would restart a running Grafana and delete its database. */
-function advise(_spec: ClusterSpec, { storage }: Settings, components: readonly Component[]): readonly Advisory[] {
+function advise(_spec: ClusterSpec, settings: Settings, components: readonly Component[]): readonly Advisory[] {
   const source = components.find(({ name }) => name === 'monitoring')?.source
   const isDecided = valueAt(source, 'values', 'grafana', 'persistence', 'enabled') !== undefined
-  if (storage === undefined || isDecided) return []
+  if (settings.storage === undefined || isDecided || !hasGrafana(settings)) return []
   return [
     {
       what: '`monitoring.storage` does not cover Grafana, which loses the dashboards and users created in the browser whenever its pod is replaced',
@@ -85,6 +87,13 @@ function grafanaPersistence({ grafanaStorage }: Settings): Readonly<Record<strin
 
 const NAMESPACE = 'monitoring'
 const SECRET = 'grafana'
+const ADMINISTRATOR: Credential = {
+  secret: SECRET,
+  keys: [
+    { name: 'admin-user', from: 'fixed', value: 'admin' },
+    { name: 'admin-password', text: "password of Grafana's administrator", from: 'generated' },
+  ],
+}
 
 /** kube-prometheus-stack, and optionally log collection. */
 function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
@@ -126,15 +135,7 @@ function render(spec: ClusterSpec, settings: Settings): readonly Component[] {
           : { additionalDataSources: [{ name: 'Loki', uid: 'loki', type: 'loki', access: 'proxy', url: LOKI }] }),
       },
     },
-    credentials: [
-      {
-        secret: SECRET,
-        keys: [
-          { name: 'admin-user', from: 'fixed', value: 'admin' },
-          { name: 'admin-password', text: "password of Grafana's administrator", from: 'generated' },
-        ],
-      },
-    ],
+    credentials: hasGrafana(settings) ? [ADMINISTRATOR] : [],
   })
   const host = grafanaHost(spec, settings)
   if (host === undefined) return [chart, ...logging]

@@ -13,6 +13,7 @@ function built(changes: Readonly<Record<string, unknown>>) {
   const { components, advisories = [] } = blueprint(spec!)
   return {
     monitoring: components.find(({ name }) => name === 'monitoring'),
+    everything: JSON.stringify(components),
     warnings: advisories.map(({ what }) => what).join('\n'),
   }
 }
@@ -37,6 +38,17 @@ test('`grafanaStorage` gives Grafana a volume that the engine does not prune', (
 test("does not warn a user who sets Grafana's persistence in `values`", () => {
   const values = { grafana: { persistence: { enabled: false } } }
   expect(built({ 'components.monitoring': { storage: { size: '5Gi' }, values } }).warnings).not.toContain('Grafana')
+})
+
+test('without Grafana, monitoring needs no password, host name or warning for it', () => {
+  const monitoring = { storage: { size: '5Gi' }, host: 'charts.example.org' }
+  expect(built({ 'components.monitoring': monitoring }).everything).toContain(monitoring.host)
+
+  const without = built({ 'components.monitoring': { ...monitoring, values: { grafana: { enabled: false } } } })
+
+  expect(without.monitoring?.secrets).toEqual([])
+  expect(without.everything).not.toContain(monitoring.host)
+  expect(without.warnings).not.toContain('Grafana')
 })
 
 test('warns of local volumes on an optional machine, unless a taint keeps pods off it', () => {
