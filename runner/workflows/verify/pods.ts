@@ -1,13 +1,16 @@
 import { isRecord, text } from '../../../src/core/base/records.ts'
 import type { KubeObject } from '../../../src/core/model/component.ts'
 import { conditionOf, hasTerminated, shortMessage, statusOf } from '../../../src/core/model/conditions.ts'
+import { monotonicNow } from '../../../src/ports/clock.ts'
 import { type CheckContext, NAMESPACE, until } from './check.ts'
 
 export const TOLERATE_ALL = [{ operator: 'Exists' }]
 export const SMALL_RESOURCES = { requests: { cpu: '5m', memory: '8Mi' } }
+/** The kubelet has tried about four times by then. */
+const FAILING_PULL_MS = 2 * 60_000
 
 /**
- * Creates pods and waits until each is finished or the time is up.
+ * Creates pods and waits until each is finished or cannot get its image, or the time is up.
  * @returns the last observed state of each pod, in the same order. `undefined` if it no longer exists.
  */
 export async function runPods(
@@ -19,7 +22,14 @@ export async function runPods(
   const { kube, signal } = context
   await kube.apply(pods, { signal })
   const observed: (KubeObject | undefined)[] = pods.map(() => undefined)
-  const isDone = (pod: KubeObject | undefined): boolean => pod !== undefined && isFinished(pod)
+  const failingSince = new Map<string, number>()
+  const isDone = (pod: KubeObject | undefined): boolean => {
+    if (pod === undefined || !failsToPull(pod)) return pod !== undefined && isFinished(pod)
+    const now = monotonicNow(context.lan.clock)
+    const since = failingSince.get(pod.metadata.name) ?? now
+    failingSince.set(pod.metadata.name, since)
+    return now - since >= FAILING_PULL_MS
+  }
   await until(context, withinMs, async () => {
     for (const [at, { metadata }] of pods.entries())
       if (!isDone(observed[at]))
@@ -32,6 +42,11 @@ export async function runPods(
     return observed.every(isDone) || undefined
   })
   return observed
+}
+
+function failsToPull(pod: KubeObject): boolean {
+  const states = [containerState(pod, 'initContainerStatuses'), containerState(pod, 'containerStatuses')]
+  return states.some(({ reason }) => reason === 'ErrImagePull' || reason === 'ImagePullBackOff')
 }
 
 export function hasSucceeded(pod: KubeObject | undefined): boolean {

@@ -37,7 +37,11 @@ async function run(check: Check, status: object, allocatable: object = { 'nvidia
   const lan = { spec, clock: fastForwardClock({ now: () => 0, sleep: async () => undefined }) } as unknown as Lan
   const findings = await check({ lan, kube, signal: new AbortController().signal, progress: () => undefined })
   expect(deleted).toEqual(pods.map(({ metadata }) => metadata.name))
-  return { pods, lines: findings.map(({ state, about, what }) => `${state} ${about}: ${what}`) }
+  return {
+    pods,
+    minutes: lan.clock.now() / 60_000,
+    lines: findings.map(({ state, about, what }) => `${state} ${about}: ${what}`),
+  }
 }
 
 test('reports the model and driver that a pod sees', async () => {
@@ -67,6 +71,16 @@ test.each([
   ],
 ])('does not pass a pod with status %j', async (status, line) => {
   expect((await run(cuda, status)).lines).toEqual([expect.stringMatching(line)])
+})
+
+test.each([
+  ['ImagePullBackOff', 2],
+  ['PodInitializing', 10],
+])('gives a pod in %s %i minutes', async (reason, minutes) => {
+  const initContainerStatuses = [{ state: { waiting: { reason } } }]
+  const result = await run(cuda, { phase: 'Pending', initContainerStatuses })
+  expect(result.lines).toEqual([`problem CUDA on gpu-1: the test pod failed: ${reason}`])
+  expect(Math.round(result.minutes)).toBe(minutes)
 })
 
 test('loads each physical GPU and reports its peaks', async () => {
