@@ -35,8 +35,8 @@ const schema = componentSchema('JupyterHub with a list of server profiles.', {
         name: z.string().min(1).max(60).describe('Display name.'),
         image: z.string().min(1).max(300).describe('Container image with its tag. It must include JupyterHub.'),
         gpus: z.int().min(0).max(16).default(0).describe('Number of GPUs.'),
-        cpu: cpuQuantity.optional().describe('CPU limit.'),
-        memory: memoryQuantity.optional().describe('Memory limit.'),
+        cpu: cpuQuantity.optional().describe('CPU limit. A server starts only on a node that can reserve all of it.'),
+        memory: memoryQuantity.optional().describe('Memory limit, which is reserved too.'),
       }),
     )
     .max(50)
