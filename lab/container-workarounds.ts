@@ -175,7 +175,9 @@ for argument; do
 done
 exec /usr/libexec/crio/runc "$@"
 `
+  // Other handlers, such as NVIDIA's, call crun by its path too.
   const script = `#!/bin/sh
+ln -sf /usr/local/sbin/lab-runc /usr/libexec/crio/crun
 cat > /etc/crio/crio.conf.d/99-lab.conf <<CONF
 [crio.runtime]
 default_runtime = "lab"

@@ -47,3 +47,17 @@ WantedBy=multi-user.target
 UNIT
 systemctl enable --now ${name}.service`)
 }
+
+/** Puts sudo-rs and the Rust coreutils before GNU's on a Debian 13 machine. Ubuntu 26.04 has them, except for cp, mv and rm. */
+export async function useRustUserland(machine: Guest): Promise<void> {
+  await machine.run(`set -e
+export PATH=/usr/sbin:/usr/bin
+cloud-init status --wait > /dev/null || true
+apt-get update -qq && apt-get install -qq --no-install-recommends sudo-rs rust-coreutils > /dev/null
+ln -s /usr/lib/cargo/bin/sudo /usr/local/bin/
+for path in /usr/lib/cargo/bin/coreutils/*; do
+  name=\${path##*/}
+  case $name in cp | mv | rm) continue ;; esac
+  if dpkg-query -L coreutils | grep -qxF "/usr/bin/$name"; then ln -s "$path" /usr/local/bin/; fi
+done`)
+}

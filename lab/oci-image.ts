@@ -43,6 +43,7 @@ export interface ImageRecipe {
   readonly env?: Readonly<Record<string, string>>
   /** `<uid>:<gid>`; defaults to root. */
   readonly user?: string
+  readonly workingDirectory?: string
 }
 
 /** A content-addressed file in a registry. */
@@ -83,6 +84,7 @@ export async function packImage(folder: string, recipe: ImageRecipe): Promise<Oc
         ...(recipe.cmd === undefined ? {} : { Cmd: recipe.cmd }),
         ...(recipe.entrypoint === undefined ? {} : { Entrypoint: recipe.entrypoint }),
         ...(recipe.user === undefined ? {} : { User: recipe.user }),
+        ...(recipe.workingDirectory === undefined ? {} : { WorkingDir: recipe.workingDirectory }),
       },
       // Layers are uncompressed, so their diff ids equal their digests.
       rootfs: { type: 'layers', diff_ids: layers.map(({ digest }) => digest) },

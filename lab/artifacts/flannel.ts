@@ -12,7 +12,7 @@ export const flannel: Artifact = {
       path: MODULE,
       version: 'v0.28.9',
       programs: { flanneld: '' },
-      cgo: true,
+      cgo: 'static',
       // An unused cloud backend requires a version that the proxy does not serve.
       instead: {
         'github.com/tencentcloud/tencentcloud-sdk-go/tencentcloud/vpc': 'v1.3.75',

@@ -6,6 +6,11 @@ import { runCommandWith } from '../command.ts'
 /** Long enough to build Kubernetes with an empty cache on two shared CPUs. */
 const BUILD_MS = 40 * 60_000
 
+const LINK_FLAGS = {
+  static: ['-linkmode=external', '-extldflags=-static'],
+  dynamic: ['-extldflags=-Wl,--export-dynamic,--unresolved-symbols=ignore-in-object-files,-z,lazy'],
+}
+
 /** The binaries of one Go module, built from the module proxy by version. */
 export interface GoModule {
   readonly path: string
@@ -16,8 +21,8 @@ export interface GoModule {
   /** Variables that upstream's makefile sets at link time, mainly the version. */
   readonly stamp?: Readonly<Record<string, string>>
   readonly tags?: readonly string[]
-  /** Link C code statically; needs gcc. */
-  readonly cgo?: boolean
+  /** How to link C code; needs gcc. A dynamic program resolves the symbols of the libraries that it opens at run time. */
+  readonly cgo?: keyof typeof LINK_FLAGS
   /** Additional modules and their minimum versions. */
   readonly requires?: Readonly<Record<string, string>>
   /** Replacement versions for modules whose pinned version is unavailable. */
@@ -52,7 +57,7 @@ export async function goBuild(folder: string, module: GoModule): Promise<void> {
   try {
     writeFileSync(join(work, 'go.mod'), await wrapper(module))
     mkdirSync(folder, { recursive: true })
-    const linked = module.cgo === true ? ['-linkmode=external', '-extldflags=-static'] : []
+    const linked = module.cgo === undefined ? [] : LINK_FLAGS[module.cgo]
     const flags = Object.entries(module.stamp ?? {}).map(([variable, value]) => `-X ${variable}=${value}`)
     const packages = Object.entries(module.programs).map(([name, below]) => ({
       name,
@@ -65,7 +70,7 @@ export async function goBuild(folder: string, module: GoModule): Promise<void> {
       {
         folder: work,
         environment: {
-          CGO_ENABLED: module.cgo === true ? '1' : '0',
+          CGO_ENABLED: module.cgo === undefined ? '0' : '1',
           GOFLAGS: '',
           GOWORK: 'off',
           // Compiler processes are short-lived, so collecting garbage before memory runs low wastes time.

@@ -1,8 +1,12 @@
 import type { Artifact } from '../artifacts/artifact.ts'
 import { metricsServer } from './metrics-server.ts'
 import { certManager } from './cert-manager.ts'
+import { curl } from './curl.ts'
 import { engineBase } from './engines.ts'
+import { jupyterhub } from './jupyterhub.ts'
 import { metallb } from './metallb.ts'
+import { monitoring } from './monitoring.ts'
+import { devicePlugin } from './nvidia.ts'
 import { pebble } from './pebble.ts'
 import { postgresql } from './postgresql.ts'
 import { tailscale, tailscaleControl } from './tailscale.ts'
@@ -26,6 +30,10 @@ export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
   ...rclone.artifacts,
   seaweedfs,
   ...velero.artifacts,
+  ...monitoring.artifacts,
+  ...devicePlugin.artifacts,
+  ...jupyterhub.artifacts,
+  ...curl.artifacts,
   engineBase,
 ]
 
@@ -39,5 +47,8 @@ export const COMPONENT_DIFFERENCES: readonly string[] = [
   'Valkey is 8.1.1 from Debian 13 under the tag 8.1.4-alpine, with glibc instead of musl.',
   'The rclone image has the build of conda-forge and the busybox of Debian, and no CA certificates.',
   'Velero is 1.18.3 under the tag v1.18.4, with a newer k8s.io/cli-runtime, and without restic.',
+  'The Prometheus operator is 0.93.0, Prometheus has no web UI and discovers only Kubernetes, and Alertmanager and node-exporter are those of Debian 13.',
+  'The NVIDIA device plugin is 0.20.2 under the tag v0.20.0. The container toolkit has no legacy mode and no CDI refresh units.',
+  "JupyterHub's proxy is 5.2.0 under the tag 5.3.0, the hub has no further authenticators, and curl is conda-forge's.",
   "The images of Argo CD and Fleet are based on Debian 12. Argo CD's Redis is Debian's, and its Dex image has no Dex.",
 ]

@@ -8,14 +8,24 @@ import { debianMirror } from '../root-filesystem.ts'
  * A package of conda-forge with its libraries, in `<folder>/root/opt/conda`. `<folder>/root` can be the `tree` of an
  * image layer. Programs that link glibc also need a layer that has it.
  */
-export function condaTree(name: string, version: string): Artifact {
+export function condaTree(name: string, version: string, more: readonly string[] = []): Artifact {
   return {
     name,
     version,
     async build(folder) {
       const prefix = ['--prefix', join(folder, 'root/opt/conda'), '--relocate-prefix', '/opt/conda']
       const channel = ['--override-channels', '--channel', 'conda-forge']
-      await runCommand('nice', 'micromamba', 'create', '--quiet', '--yes', ...prefix, ...channel, `${name}=${version}`)
+      await runCommand(
+        'nice',
+        'micromamba',
+        'create',
+        '--quiet',
+        '--yes',
+        ...prefix,
+        ...channel,
+        `${name}=${version}`,
+        ...more,
+      )
     },
   }
 }
