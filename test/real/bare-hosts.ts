@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { DebianVersion } from '../../lab/debian-release.ts'
 import { openMachine, type Machine } from '../../lab/machine.ts'
 import { machinesDirectory } from '../../lab/machines-directory.ts'
 import { rootFilesystem } from '../../lab/root-filesystem.ts'
@@ -13,22 +14,27 @@ const FIRST_NUMBER = 31
 /** Pre-installed machines. */
 export interface BareHosts extends AsyncDisposable {
   host(name: string): Machine
-  /** A spec with these machines instead of VMs. The first is the control plane. */
-  spec(): string
+  /** A spec with these machines instead of VMs: the first as the control plane, and this many of the others. */
+  spec(workers?: number): string
   /** Sets up a node manually: packages, container runtime and kernel settings. */
   prepareByHand(name: string): Promise<void>
 }
 
-/** @param authorizedKeys - Defaults to the runner's key. */
+interface HostOptions {
+  /** Defaults to the runner's key. */
+  readonly authorizedKeys?: readonly string[]
+  readonly debian?: DebianVersion | undefined
+}
+
 export async function openBareHosts(
   site: RealEnvironment,
   names: readonly string[],
-  authorizedKeys = [readFileSync(join(site.folder, 'state/site/key.pub'), 'utf8').trim()],
+  { authorizedKeys = [readFileSync(join(site.folder, 'state/site/key.pub'), 'utf8').trim()], debian }: HostOptions = {},
 ): Promise<BareHosts> {
   const parts = new AsyncDisposableStack()
   try {
     const disks = parts.use(machinesDirectory(ARTIFACT_CACHE, site.network, 'hosts')).path
-    const root = await rootFilesystem(ARTIFACT_CACHE)
+    const root = await rootFilesystem(ARTIFACT_CACHE, debian)
     const hosts = new Map<string, Machine>()
     for (const [n, name] of names.entries()) {
       const machine = await openMachine({
@@ -50,11 +56,13 @@ export async function openBareHosts(
     await Promise.all([...hosts.values()].map((machine) => machine.waitForSsh()))
     return {
       host,
-      spec() {
-        const lines = [...hosts].map(
-          ([name, { address, user, hostKey }], n) =>
-            `    - { name: ${name}, role: ${n === 0 ? 'control-plane' : 'worker'}, host: ${address}, user: ${user}, hostKey: ${hostKey} }\n`,
-        )
+      spec(workers = Infinity) {
+        const lines = [...hosts]
+          .slice(0, workers + 1)
+          .map(
+            ([name, { address, user, hostKey }], n) =>
+              `    - { name: ${name}, role: ${n === 0 ? 'control-plane' : 'worker'}, host: ${address}, user: ${user}, hostKey: ${hostKey} }\n`,
+          )
         return site
           .spec(0)
           .replace(/^ {2}providers:\n( {4}.*\n)+/m, '')

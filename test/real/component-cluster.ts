@@ -5,11 +5,14 @@ import { expect } from 'vitest'
 import { artifactDirectory } from '../../lab/artifacts/artifact.ts'
 import { kubernetes } from '../../lab/artifacts/kubernetes.ts'
 import { runCommand, runCommandWith } from '../../lab/command.ts'
+import type { DebianVersion } from '../../lab/debian-release.ts'
+import type { Guest } from '../../lab/guest.ts'
 import { missingForArtifacts, missingForLab } from '../../lab/requirements.ts'
 import type { Site } from '../../lab/site.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import type { Finding } from '../../src/core/health/finding.ts'
 import { ARTIFACT_CACHE, missingForCi } from './artifact-cache.ts'
+import { openBareHosts } from './bare-hosts.ts'
 import { missingCharts, writeChartRepository } from './chart-repository.ts'
 import { type Checkout, openCheckout } from './checkout.ts'
 import { FILE, REPOSITORY, realEnvironment, type RealEnvironment, type RealOptions } from './environment.ts'
@@ -29,6 +32,9 @@ export interface ComponentOptions extends Omit<RealOptions, 'kubernetes'> {
   readonly archives?: Readonly<Record<string, string>>
   /** Other supplied files that the story uses. */
   readonly software?: readonly string[]
+  /** Existing machines to use instead of VMs. The first is the control plane, `cp-1`. */
+  readonly hosts?: readonly string[]
+  readonly debian?: DebianVersion
 }
 
 /** The real environment, with the images and charts of some components. */
@@ -36,6 +42,8 @@ export interface ComponentCluster extends AsyncDisposable {
   readonly site: RealEnvironment
   /** A clone on the runner's machine, for the CLI. */
   readonly checkout: Checkout
+  /** One of the `hosts` of the options, or else a VM. */
+  machine(name: string): Guest
   /** A spec with one control plane, this many workers and these additional sections. */
   spec(workers: number, more: string): string
   /** Opens a pull request, waits for its plan and merges it. */
@@ -81,11 +89,15 @@ export async function openComponentCluster(options: ComponentOptions): Promise<C
   const site = parts.use(await realEnvironment({ ...options, images, tools, kubernetes: [KUBERNETES] }))
   await writeChartRepository(join(site.folder, 'files/charts'), Object.keys(options.charts))
   const checkout = parts.use(await openCheckout(site))
+  const hosts = options.hosts && parts.use(await openBareHosts(site, options.hosts, { debian: options.debian }))
+  const machine = (name: string): Guest => hosts?.host(name) ?? site.machine(name)
+  const baseSpec = (workers: number, more = ''): string =>
+    hosts === undefined ? site.spec(workers, { more }) : hosts.spec(workers) + more
   const kubeconfig = join(site.folder, 'admin.conf')
 
   const kubectl = async (...argv: readonly string[]): Promise<string> => {
     if (!existsSync(kubeconfig))
-      writeFileSync(kubeconfig, await site.on(site.spec(0), 'cp-1', 'cat /etc/kubernetes/admin.conf'), { mode: 0o600 })
+      writeFileSync(kubeconfig, await site.on(baseSpec(0), 'cp-1', 'cat /etc/kubernetes/admin.conf'), { mode: 0o600 })
     const environment = { KUBECONFIG: kubeconfig, KUBECACHEDIR: join(site.folder, 'kube-cache') }
     try {
       return (await runCommandWith({ environment, timeoutMs: COMMAND_MS }, KUBECTL, ...argv)).trim()
@@ -107,8 +119,9 @@ export async function openComponentCluster(options: ComponentOptions): Promise<C
   return {
     site,
     checkout,
+    machine,
     spec: (workers, more) =>
-      withComponentMirrors(site.spec(workers, { more }), site.lab, options.charts).replace(
+      withComponentMirrors(baseSpec(workers, more), site.lab, options.charts).replace(
         'engine: flux',
         'engine: flux, interval: 10s',
       ),

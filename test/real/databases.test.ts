@@ -7,8 +7,6 @@ import { traefik } from '../../lab/components/traefik.ts'
 import { valkey } from '../../lab/components/valkey.ts'
 import type { SimPullRequest } from '../../sim/forge.ts'
 import type { CredentialRotation } from '../../src/core/rotation/credential.ts'
-import { newAgeKey } from '../../src/secrets/age.ts'
-import { starterSops } from '../../templates/starters/repository.ts'
 import {
   type ComponentCluster,
   missingForComponents,
@@ -23,7 +21,7 @@ import {
   valkeyClient,
 } from './database-clients.ts'
 import { FILE, REPOSITORY } from './environment.ts'
-import { mergeProposal, mergeWhenChecked, propose } from './proposals.ts'
+import { createWithSops, mergeProposal, mergeWhenChecked, propose, withSops } from './proposals.ts'
 import { skipWithout } from './prerequisites.ts'
 
 const OPTIONS = {
@@ -83,7 +81,7 @@ describe('PostgreSQL and Valkey', skipWithout(missing), () => {
     metallb: { addresses: [${address}-${cluster.site.network.address(205)}] }
     traefik: { address: ${address} }
 ${components}`
-    return cluster.spec(0, more).replace('engine: flux', 'engine: flux, secrets: { sops: true, separate: true }')
+    return withSops(cluster.spec(0, more))
   }
   const secretValue = async (namespace: string, name: string, key: string): Promise<string> =>
     atob(await cluster.kubectl('get', 'secret', '-n', namespace, name, '-o', `go-template={{index .data "${key}"}}`))
@@ -125,11 +123,7 @@ ${components}`
 
   test('a pull request adds both, and they answer at their hosts through Traefik', async () => {
     const { site, checkout } = cluster
-    const recovery = await newAgeKey()
-    checkout.put('../recovery.agekey', recovery.identity)
-    await site.forge.grant(REPOSITORY, 'ada', 'admin')
-    await cluster.apply(specWith(''), { '.sops.yaml': starterSops('home', [recovery.recipient]) })
-    await mergeProposal(cluster, 'Add the age key of home')
+    await createWithSops(cluster, specWith(''))
 
     checkout.put('../cluster.yaml', specWith(DATABASES))
     checkout.put('../web.yaml', TLS_INGRESS)

@@ -43,7 +43,7 @@ describe('clusters that Slipway did not build', skipWithout(missing), () => {
       controllers: [{ reference, artifact: localPath, user: 'root' }],
     })
     // No key is authorized, so Slipway cannot log in to these hosts.
-    hosts = await openBareHosts(site, ['old', 'plain'], [])
+    hosts = await openBareHosts(site, ['old', 'plain'], { authorizedKeys: [] })
   })
   afterEach(async ({ task }) => {
     if (task.result?.state !== 'fail') return

@@ -11,14 +11,13 @@ import {
 } from './component-cluster.ts'
 import { FILE } from './environment.ts'
 import { operatorStory, SOPS_OPERATOR, sopsFiles } from './operator-story.ts'
-import { writeSuppliedRepository } from './supplied-software.ts'
+import { CRIO, serveCrio, withCrio } from './supplied-software.ts'
 import { allTraffic, traffic } from './traffic.ts'
 import { skipWithout } from './prerequisites.ts'
 
 const CILIUM = '1.20.1'
 /** The registry has no images of this version. */
 const NEXT_CILIUM = '1.20.2'
-const CRIO = 'cri-o.deb'
 const OPTIONS = {
   images: [argocdPods],
   software: [CRIO],
@@ -48,7 +47,7 @@ describe('CRI-O, Cilium and Argo CD', skipWithout(missing), () => {
   beforeAll(async () => {
     cluster = await openComponentCluster(OPTIONS)
     const files = join(cluster.site.folder, 'files')
-    await writeSuppliedRepository(join(files, 'download.opensuse.org/repositories/isv:/cri-o:/stable:/v1.36/deb'), CRIO)
+    await serveCrio(cluster.site)
     const install = join(files, 'raw.githubusercontent.com/argoproj/argo-cd/v3.4.4/manifests/install.yaml')
     mkdirSync(dirname(install), { recursive: true })
     writeFileSync(install, await argocdManifests())
@@ -62,12 +61,9 @@ describe('CRI-O, Cilium and Argo CD', skipWithout(missing), () => {
     const { lab, network } = cluster.site
     const mirror = (host: string): string => `'https://${host}': '${lab.files}/${host}', `
     const loadBalancer = { announce: 'l2', addresses: [`${network.address(200)}-${network.address(205)}`] }
-    return cluster
-      .spec(1, '')
-      .replace('distribution: kubeadm', 'distribution: kubeadm, runtime: crio')
+    return withCrio(cluster.site, cluster.spec(1, ''))
       .replace(/cni: .*/, `cni: ${JSON.stringify({ kind: 'cilium', version, loadBalancer, values: VALUES })}`)
       .replace('engine: flux', 'engine: argocd, secrets: { sops: true }')
-      .replace('packages: { ', `$&${mirror('download.opensuse.org')}`)
       .replace('manifests: { ', `$&${mirror('raw.githubusercontent.com')}`)
       .replace('containerImages: { ', `$&public.ecr.aws: '${lab.registry}', `)
   }
