@@ -51,6 +51,16 @@ function repository(text = SPEC) {
 }
 const machinesOf = (text: string) => parseClusterSpec(text, FILE, { repository: NO_ORIGIN }).spec!.machines
 
+test.each([
+  [[], 'host'],
+  [['--gpu-driver', 'none'], 'none'],
+])('node add --gpus with the device plugin and %j gives the driver %s', async (flags, driver) => {
+  const { run, read } = repository(`${SPEC}  components: { gpu-device-plugin: {} }\n`)
+  const host = ['--host', 'ada@192.0.2.12', '--host-key', HOST_KEY.replace('4e5F', '4e5G')]
+  expect(await run('node', 'add', 'home', 'gamer', ...host, '--gpus', '1', ...flags)).toMatchObject({ status: 0 })
+  expect(machinesOf(read()).at(-1)?.gpus).toMatchObject({ count: 1, driver })
+})
+
 describe('config', () => {
   test('does not call a committed cluster new if no machine was inspected', async () => {
     const { run, git } = repository()

@@ -24,7 +24,7 @@ import {
 } from './machine-fields.ts'
 import { ENDPOINT_OPTION, endpointForMore } from './shared-endpoint.ts'
 
-type Text = 'role' | 'cores' | 'memory' | 'disk' | 'gpus'
+type Text = 'role' | 'cores' | 'memory' | 'disk' | 'gpus' | 'gpuDriver'
 type AddOptions = MachineOptions &
   Readonly<Partial<Record<Text | 'reservedCpu' | 'reservedMemory', string> & Record<'label' | 'taint', string[]>>> &
   Readonly<Partial<Record<'workstation' | 'optional', true>>>
@@ -44,6 +44,10 @@ export const nodeAdd: CommandSpec<AddOptions> = {
     ['--memory <size>', 'Memory of the VM'],
     ['--disk <size>', 'Disk of the VM'],
     ['--gpus <count>', 'Number of NVIDIA GPUs'],
+    [
+      '--gpu-driver <installer>',
+      '`host`, `operator` or `none` (default: `host` with `gpu-device-plugin`, else `operator`)',
+    ],
     ['--reserved-cpu <quantity>', 'CPU that pods cannot use'],
     ['--reserved-memory <quantity>', 'Memory that pods cannot use'],
     ['--label <key=value...>', 'Node labels'],
@@ -61,6 +65,7 @@ export const nodeAdd: CommandSpec<AddOptions> = {
         workstation,
         optional,
         gpus,
+        gpuDriver,
         reservedCpu,
         reservedMemory,
         label,
@@ -71,6 +76,11 @@ export const nodeAdd: CommandSpec<AddOptions> = {
           '--workstation is for an existing host',
           'Pass --host USER@ADDRESS, or remove --workstation.',
         )
+      if (gpuDriver !== undefined && gpus === undefined)
+        throw invalidOption('--gpu-driver is for a machine with GPUs', 'Pass --gpus COUNT, or remove --gpu-driver.')
+      const data = parseYaml(cluster.text)?.data
+      const hasPlugin = writtenValue(data, 'spec', 'components', 'gpu-device-plugin') !== undefined
+      const driver = gpuDriver ?? (hasPlugin ? 'host' : undefined)
       const reserved = defined({ cpu: numeric(reservedCpu), memory: reservedMemory })
       const added = host === undefined ? await likeLastVm(call, role, cluster, workspace) : hostFields(call, host)
       const entry = defined({
@@ -79,13 +89,13 @@ export const nodeAdd: CommandSpec<AddOptions> = {
         ...added.fields,
         workstation,
         optional,
-        gpus: gpus === undefined ? undefined : { nvidia: numeric(gpus) },
+        gpus: gpus === undefined ? undefined : defined({ nvidia: numeric(gpus), driver }),
         reserved: Object.keys(reserved).length === 0 ? undefined : reserved,
         labels:
           label && Object.fromEntries(label.map((pair) => [pair.replace(/=.*/s, ''), pair.replace(/^[^=]*=?/, '')])),
         taints: taint,
       })
-      const text = appendToList(cluster.text, writtenPath(parseYaml(cluster.text)?.data, MACHINES), entry)
+      const text = appendToList(cluster.text, writtenPath(data, MACHINES), entry)
       const isControlPlane = choiceOf(role, ['control-plane']) !== undefined
       return endpointForMore(call, { ...cluster, text }, isControlPlane ? added : undefined)
     }),
