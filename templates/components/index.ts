@@ -19,6 +19,7 @@ import { argocdRoutes } from './framework/argocd-route.ts'
 import { repositoryAdvisories } from './framework/chart-repository.ts'
 import { withCniValues, withValuesSetting } from './framework/chart-values.ts'
 import { checkRendered } from './framework/check-rendered.ts'
+import { settingNotes } from './framework/setting-changes.ts'
 import { upstreamAdvisories } from './framework/upstream-advisories.ts'
 import { userCharts } from './framework/user-charts.ts'
 import { gatewayApi } from './gateway-api.ts'
@@ -149,6 +150,9 @@ export function advisoriesOf(spec: ClusterSpec, components: readonly Component[]
     ...dnsAdvisories(spec, hostNamesOf(spec)),
   ]
 }
+
+export const settingNotesOf = (before: ClusterSpec, after: ClusterSpec): readonly string[] =>
+  settingNotes(DEFINITIONS, before, after)
 
 function hostNamesOf(spec: ClusterSpec): readonly string[] {
   const hosts = DEFINITIONS.map((definition) => {

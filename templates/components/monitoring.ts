@@ -3,7 +3,7 @@ import { valueAt } from '../../src/core/base/records.ts'
 import type { Advisory } from '../../src/core/model/blueprint.ts'
 import type { Component, Credential } from '../../src/core/model/component.ts'
 import type { ClusterSpec } from '../../src/core/spec/cluster-spec.ts'
-import { duration, hostName } from '../../src/core/spec/notation.ts'
+import { duration, durationSeconds, hostName } from '../../src/core/spec/notation.ts'
 import { engineChart, hasOptionalMachine } from './engine-component.ts'
 import { LOKI, logs } from './logs.ts'
 import type { Chart } from './shared/chart.ts'
@@ -50,7 +50,7 @@ export const monitoring = defineComponent('monitoring', {
     (['storage', 'grafanaStorage'] as const).flatMap((field) =>
       checkVolumeClass(context, at('monitoring', field), settings[field]),
     ),
-  advise,
+  advise: (_, settings, components) => [...shortRetention(settings), ...grafanaWithoutVolume(settings, components)],
   render,
 })
 
@@ -60,8 +60,20 @@ function grafanaHost(spec: ClusterSpec, settings: Settings): string | undefined 
   return hasGrafana(settings) ? (settings.host ?? defaultHostName(spec, 'grafana')) : undefined
 }
 
+function shortRetention({ retention }: Settings): readonly Advisory[] {
+  if (durationSeconds(retention) >= 3_600) return []
+  return [
+    {
+      code: 'compat.components',
+      path: at('monitoring', 'retention'),
+      what: `\`monitoring.retention: ${retention}\` is less than an hour, because \`m\` means minutes, and would delete all older metrics and logs`,
+      remedy: 'Write days, such as `180d` for six months',
+    },
+  ]
+}
+
 /** `storage` cannot imply Grafana's volume: mounting it would restart a running Grafana and delete its database. */
-function advise(_spec: ClusterSpec, settings: Settings, components: readonly Component[]): readonly Advisory[] {
+function grafanaWithoutVolume(settings: Settings, components: readonly Component[]): readonly Advisory[] {
   const source = components.find(({ name }) => name === 'monitoring')?.source
   const isDecided = valueAt(source, 'values', 'grafana', 'persistence', 'enabled') !== undefined
   if (settings.storage === undefined || isDecided || !hasGrafana(settings)) return []

@@ -1,5 +1,5 @@
 import { describeUninstall } from '../../../templates/components/framework/uninstall.ts'
-import { componentCharts, componentsOf } from '../../../templates/components/index.ts'
+import { componentCharts, componentsOf, settingNotesOf } from '../../../templates/components/index.ts'
 import { unprotectedRemovals } from '../../blueprint/removals.ts'
 import { canonical } from '../../core/base/canonical.ts'
 import type { DataLoss, ManifestChanges } from '../../core/gitops/manifest-review.ts'
@@ -41,7 +41,7 @@ export function compareComponents(
     })
   if (canonical(before.mirrors.charts) !== canonical(after.mirrors.charts))
     notes.push('`mirrors.charts` changes: the engine switches to the new chart source on merge, without approval')
-  return { losses, notes }
+  return { losses, notes: [...notes, ...settingNotesOf(before, after)] }
 }
 
 /** What a user's chart stores is unknown, so it is treated like a HelmRelease among the user's manifests. */

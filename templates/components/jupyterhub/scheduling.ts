@@ -66,11 +66,17 @@ function missingMachine(spec: ClusterSpec, settings: Settings, pod: PodRequests)
   if (knownCluster(spec).machines === undefined) return undefined
   const { gpus = 0 } = pod
   const slices = spec.components['gpu-operator']?.timeSlicing
-  const gpusOf = (machine: Machine) => (machine.gpus === undefined ? 0 : (allocatableGpus(machine, slices) ?? Infinity))
+  const isShared = (machine: Machine) => machine.gpus !== undefined && (machine.gpus.sharing ?? slices) !== undefined
+  const gpusOf = (machine: Machine) => {
+    if (isShared(machine)) return 1
+    return machine.gpus === undefined ? 0 : (allocatableGpus(machine) ?? Infinity)
+  }
   const accepting = machinesFor(spec, profileTolerations(spec, settings, gpus))
   const withGpus = accepting.filter((machine) => gpusOf(machine) >= gpus)
   const withDisks = withGpus.filter((machine) => missingDisk(spec, settings, machine) === undefined)
   if (accepting.length === 0) return 'every machine has a taint that it does not tolerate'
+  if (withGpus[0] === undefined && accepting.some(isShared))
+    return `it needs ${gpus} GPUs, and a machine with time slicing gives a pod only one slice`
   if (withGpus[0] === undefined)
     return `it needs ${gpus} ${gpus === 1 ? 'GPU' : 'GPUs'}, and no machine has more than ${Math.max(...accepting.map(gpusOf))}`
   if (withDisks.length === 0)

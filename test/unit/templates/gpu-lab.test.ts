@@ -7,6 +7,7 @@ import { introducedProblems } from '../../../src/blueprint/advisories.ts'
 import { blueprint } from '../../../src/blueprint/blueprint.ts'
 import { noFacts } from '../../../src/core/model/facts.ts'
 import { planCluster } from '../../../src/core/planner/plan-cluster.ts'
+import { compareComponents } from '../../../src/review/compare/components.ts'
 import { slipway, temporaryRepository } from '../cli/console.ts'
 import { example, parse } from '../core/spec/home.ts'
 
@@ -66,8 +67,11 @@ describe('scheduling', () => {
     expect(added(broken, { ...broken, 'components.jupyterhub.cullAfter': '2h' })).toEqual([])
   })
 
-  test('time slices count as GPUs', () => {
-    expect(blocking({ [`${PROFILE}.1.gpus`]: 4, 'components.gpu-operator.timeSlicing': 2 })).toEqual([])
+  test('the device plugin gives a pod only one time slice', () => {
+    const shared = { 'components.gpu-operator.timeSlicing': 2 }
+    const oneGpu = { [PROFILE]: [{ name: 'Shared', image: 'notebook:1', gpus: 1 }] }
+    expect(blocking({ ...shared, ...oneGpu })).toEqual([])
+    expect(blocking({ ...shared, [`${PROFILE}.1.gpus`]: 2 })?.[0]).toContain('only one slice')
   })
 
   test('validate rejects a new cluster, and only warns about one that has a bundle', async () => {
@@ -84,6 +88,35 @@ describe('scheduling', () => {
     write('clusters/b-k3s-gpu-lab/gitops/fleet/gitrepo.yaml', '')
     const warnings = expect.arrayContaining([expect.stringContaining('needs 4 GPUs')]) as unknown
     expect(await validate()).toMatchObject([{ clusters: [{ problems: [], warnings }] }])
+  })
+})
+
+test('a retention of minutes is taken for a slip, because it would erase the metrics', () => {
+  const codes = (retention: string) =>
+    built({ 'components.monitoring.retention': retention }).advisories?.flatMap(({ code }) => code ?? [])
+  expect([codes('6m'), codes('60m')]).toEqual([['compat.components'], []])
+})
+
+describe('the review of changed settings', () => {
+  const notes = (before: Changes, after: Changes) =>
+    compareComponents(built(before).spec, built(after).spec, B.path, new Map()).notes
+  const HOME = 'components.jupyterhub.home'
+  const stored = { 'components.monitoring.storage': { size: '5Gi' } }
+
+  test.each<[string, Changes, Changes]>([
+    ['`jupyterhub.home` names the storage class `longhron`', {}, { [`${HOME}.class`]: 'longhron' }],
+    ['Without `jupyterhub.home`', {}, { [HOME]: undefined }],
+    ['Without `monitoring.storage`', stored, { 'components.monitoring.storage': undefined }],
+    ['4.4.0 is a downgrade', {}, { 'components.jupyterhub.version': '4.4.0' }],
+  ])('notes "%s"', (note, before, after) => {
+    expect(notes(before, after)).toEqual([expect.stringContaining(note)])
+    expect(notes(after, { ...after, 'components.jupyterhub.cullAfter': '2h' })).toEqual([])
+  })
+
+  test('notes a class that goes with its component', () => {
+    const home = { [`${HOME}.class`]: 'longhorn' }
+    const found = notes({ ...home, 'components.longhorn': { default: false } }, home)
+    expect(found).toContainEqual(expect.stringContaining('the storage class `longhorn`'))
   })
 })
 
