@@ -53,8 +53,11 @@ for (const runtime of ['containerd', 'cri-o']) {
       cluster.until(`${count} GPUs`, async () =>
         expect(Number((await node()).status.allocatable['nvidia.com/gpu'] ?? 0)).toBe(count),
       )
+    /** CRI-O puts runc's warnings in the log, and runc warns of a device that has no kernel driver. */
+    const logOf = async (name: string): Promise<string> =>
+      (await cluster.kubectl('logs', name)).replaceAll(/^.*level=warning msg="skipping device.*\n/gm, '')
     const sees = (name: string, output: string): Promise<void> =>
-      cluster.until(`the pod ${name}`, async () => expect(await cluster.kubectl('logs', name)).toBe(output), 120)
+      cluster.until(`the pod ${name}`, async () => expect(await logOf(name)).toBe(output), 120)
 
     test('a new node offers its GPUs, and only a pod with the runtime class gets one', async () => {
       await apply(GPUS, { 'clusters/home/apps/pods.yaml': PODS })
