@@ -14,8 +14,8 @@ const COMPONENT = 'main'
 const KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg'
 /** Sections with server software. Their dependencies are included too. */
 const SECTIONS = new Set(['admin', 'net'])
-/** Packages from other sections: registry tools, a proxy, and the guest agent for VMs. */
-const MORE = ['apache2-utils', 'docker-registry', 'qemu-guest-agent', 'skopeo', 'squid']
+/** Packages from other sections: registry tools, a proxy, the guest agent for VMs, and Ubuntu's coreutils. */
+const MORE = ['apache2-utils', 'docker-registry', 'qemu-guest-agent', 'rust-coreutils', 'skopeo', 'squid']
 
 /** One package in an index: its text and its dependency fields. */
 interface Entry {

@@ -54,7 +54,7 @@ export async function useRustUserland(machine: Guest): Promise<void> {
 export PATH=/usr/sbin:/usr/bin
 cloud-init status --wait > /dev/null || true
 apt-get update -qq && apt-get install -qq --no-install-recommends sudo-rs rust-coreutils > /dev/null
-ln -s /usr/lib/cargo/bin/sudo /usr/local/bin/
+install -m 4755 /usr/lib/cargo/bin/sudo /usr/local/bin/
 for path in /usr/lib/cargo/bin/coreutils/*; do
   name=\${path##*/}
   case $name in cp | mv | rm) continue ;; esac
