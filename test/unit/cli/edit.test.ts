@@ -397,6 +397,14 @@ describe('node replace', () => {
     expect([successor?.taints.length, machinesOf(read()).length]).toEqual([taints, 6])
   })
 
+  test.each(['usb', 'passthrough'])('says that a successor on the same node cannot share `%s`', async (setting) => {
+    const text = SPEC.replace('id: 411..,', `id: 411.., ${setting}: [stick],`)
+    const notesOf = async (...flags: string[]) =>
+      (await repository(text).run('node', 'replace', 'home', 'w-1', ...flags)).err
+    expect(await notesOf()).toContain(`pve1 needs a second device for each entry of \`${setting}\``)
+    expect(await notesOf('--node', 'pve2')).not.toContain('second device')
+  })
+
   test('follows an address that must be a node, and lists the other references', async () => {
     const components =
       '  components:\n    traefik: { address: 10.4.0.21 }\n    nfs: { server: 10.4.0.21, path: /data }\n'

@@ -53,9 +53,7 @@ export const nodeReplace: CommandSpec<ReplaceOptions> = {
         ...(image.notes ?? []),
         ...(endpoint.notes ?? []),
         ...(text === endpoint.text ? [] : [`Settings that need a machine's address now have ${address}.`]),
-        ...(old.kind === 'vm' && old.passthrough.length > 0 && successor.fields['node'] === old.node
-          ? [`${name} starts while ${old.name} runs, so ${old.node} needs a second device for each \`passthrough\`.`]
-          : []),
+        ...deviceNotes(old, name, successor),
         ...mentions(old, new Map([[cluster.file, text], ...(await workspace.read(apps))])),
       ]
       return { text, notes }
@@ -135,6 +133,17 @@ function followAddress(cluster: ParsedCluster, text: string, from: string, to: s
     const edited = setValue(current, path, flowText(to))
     return problems(edited) < problems(current) ? edited : current
   }, text)
+}
+
+/** Two running VMs cannot share a device. */
+function deviceNotes(old: Machine, name: string, successor: NewMachines): readonly string[] {
+  if (old.kind !== 'vm' || successor.fields['node'] !== old.node) return []
+  return (['passthrough', 'usb'] as const)
+    .filter((setting) => (old[setting] ?? []).length > 0)
+    .map(
+      (setting) =>
+        `${name} starts while ${old.name} runs, so ${old.node} needs a second device for each entry of \`${setting}\`. With only one, first remove it from ${old.name} in a separate pull request: docs/how-to/replace-a-machine.md`,
+    )
 }
 
 /** Lists positions only, because a line of a manifest may hold a secret. */
