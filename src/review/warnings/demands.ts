@@ -5,8 +5,8 @@ import type { ChartUse, ManifestObject } from '../resolver/model.ts'
 
 /** Something that an app expects of the load balancer or the nodes. */
 export interface Demand {
-  readonly kind: 'address' | 'nfs' | 'device'
-  /** The IPv4 address, the NFS server or the extended resource. */
+  readonly kind: 'address' | 'nfs' | 'device' | 'hardware' | 'node'
+  /** The IPv4 address, the NFS server, the extended resource, the path in `/dev` or the node's name. */
   readonly name: string
 }
 
@@ -15,6 +15,9 @@ const ADDRESS_ANNOTATION =
   /^(?:metallb\.(?:io|universe\.tf)\/loadBalancerIPs|lbipam\.cilium\.io\/ips|io\.cilium\/lb-ipam-ips|kube-vip\.io\/loadbalancerIPs)$/
 /** Resources in `kubernetes.io` need no device plugin. */
 const EXTENDED_RESOURCE = /^(?!.*kubernetes\.io\/)[a-z0-9.-]{1,253}\/[\w.-]{1,63}$/
+/** The part of a host path that names a serial adapter or a GPU. The rest is not safe to quote. */
+const DEVICE_PATH = /^\/dev\/(?:serial|dri|tty(?:USB|ACM)\d{0,3})(?=\/|$)/
+const NODE_NAME = /^[a-z0-9.-]{1,63}$/
 const USES_NODES =
   /^(?:Pod|PersistentVolume|(?:Deployment|StatefulSet|DaemonSet|ReplicaSet)\.apps|(?:Cron)?Job\.batch)$/
 
@@ -39,10 +42,15 @@ export function demandsIn(value: unknown): readonly Demand[] {
   const devices = keysAt(value, 'limits').filter(
     (name) => EXTENDED_RESOURCE.test(name) && Number(textAt(value, 'limits', name)) > 0,
   )
+  const path = DEVICE_PATH.exec(textAt(value, 'hostPath', 'path') || textAt(value, 'hostPath')) ?? []
+  const hardware = [...path, ...devices.filter((name) => name.startsWith('gpu.intel.com/'))]
+  const node = textAt(value, 'nodeSelector', 'kubernetes.io/hostname')
   return [
     ...addresses(value),
     ...(server === '' ? [] : [{ kind: 'nfs', name: server } as const]),
     ...devices.map((name) => ({ kind: 'device', name }) as const),
+    ...hardware.map((name) => ({ kind: 'hardware', name }) as const),
+    ...(NODE_NAME.test(node) ? [{ kind: 'node', name: node } as const] : []),
     ...Object.values(value).flatMap(demandsIn),
   ]
 }

@@ -18,7 +18,7 @@ type Shortfall = Readonly<Record<'code' | 'what' | 'remedy', string>>
 type Rule = (name: string, spec: BuiltSpec, addons: readonly Addon[]) => Shortfall | undefined
 
 /** Why the cluster cannot meet a demand. `undefined` if it can, or if that is unknown. */
-export const SHORTFALLS: Readonly<Record<Demand['kind'], Rule>> = { address, nfs, device }
+export const SHORTFALLS: Readonly<Record<Demand['kind'], Rule>> = { address, nfs, device, hardware, node }
 
 const definesPool = ({ name, content }: Addon): boolean =>
   /metallb|kube-?vip|purelb|openelb|loxilb/i.test(name) || /IPAddressPool|LoadBalancerIPPool/i.test(name + content)
@@ -84,4 +84,23 @@ function device(name: string, { components }: BuiltSpec, addons: readonly Addon[
       ? 'Set `gpus` on the machine, and add `components.gpu-device-plugin` or `components.gpu-operator`.'
       : 'Install its device plugin in `charts` or as a manifest. A VM also needs the device in `passthrough` or `usb`.'
   return { code: 'manifests.no-device', what: `requests \`${name}\`, which no device plugin offers`, remedy }
+}
+
+function hardware(name: string, { machines }: BuiltSpec): Shortfall | undefined {
+  const isSerial = /^\/dev\/(?:serial|tty)/.test(name)
+  // An existing host may have any device, and a PCI device may be a USB controller.
+  const mayHave = (machine: Machine): boolean =>
+    machine.kind !== 'vm' || machine.passthrough.length > 0 || (isSerial && (machine.usb ?? []).length > 0)
+  if (machines.some(mayHave)) return undefined
+  return {
+    code: 'manifests.no-device',
+    what: `needs \`${name}\`, but the spec passes no ${isSerial ? 'USB' : 'PCI'} device to a VM`,
+    remedy: `Map the device in Proxmox, and add the mapping to \`${isSerial ? 'usb' : 'passthrough'}\` of the VM that runs the app.`,
+  }
+}
+
+function node(name: string, { machines }: BuiltSpec): Shortfall | undefined {
+  if (machines.some((machine) => machine.name === name)) return undefined
+  const what = `selects the node \`${name}\`, which the spec does not have`
+  return { code: 'manifests.no-node', what, remedy: 'Set `kubernetes.io/hostname` to a name from `machines`.' }
 }

@@ -20,7 +20,7 @@ const chartDemands = (spec: ClusterSpec | undefined): readonly (Demand & { reado
     demandsIn(values).map((one) => ({ ...one, chart })),
   )
 
-/** The addresses, NFS volumes and devices that a change starts to use, and that a cluster built by Slipway lacks. */
+/** The addresses, NFS volumes, devices and nodes that a change starts to use, and that a cluster built by Slipway lacks. */
 export async function unmetDemands(
   context: WarningContext,
   { spec, previousSpec, sync, resolved: [whole] }: ReviewedCluster,
@@ -55,7 +55,8 @@ export async function unmetDemands(
   const isOpen = new Providers(after, spec).isOpen || after.unresolved.some(({ reason }) => reason === 'template')
   const distinct = [...new Map(demands.map((one) => [keyOf(one), one])).values()].slice(0, MAX_DEMANDS)
   return distinct.flatMap(({ kind, name, by }) => {
-    const shortfall = isOpen && kind !== 'nfs' ? undefined : SHORTFALLS[kind](name, spec, addons)
+    const mayBeProvided = isOpen && (kind === 'address' || kind === 'device')
+    const shortfall = mayBeProvided ? undefined : SHORTFALLS[kind](name, spec, addons)
     if (shortfall === undefined) return []
     const what = `${by.kind} \`${qualifiedName(by)}\` ${shortfall.what}`
     return [{ ...shortfall, what, retry: 'never', file: by.file, line: by.line, column: 1 } as const]

@@ -13,6 +13,7 @@ const [APP, OTHER, K] = ['app', 'other', 'kustomization'].map((name) => `cluster
 const VM = 'provider: pve, node: pve1, id: 401, address: 10.4.0.11/24, cores: 4, memory: 8GiB, disk: 40GiB'
 const HOST =
   'host: 10.4.0.11, hostKey: ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHalvLsOM8VYTNhEtfZLFoCg19AkdOiAURTTC9DR7VVh'
+const NUC = HOST.replace('10.4.0.11', '10.4.0.12')
 const METALLB = 'metallb: { addresses: [10.4.0.200-10.4.0.210] }, traefik: { address: 10.4.0.200 }'
 
 function spec({
@@ -77,9 +78,14 @@ const release = (values: string, more = ''): string =>
     'app',
     `{ chart: { spec: { chart: app } }, values: { ${values} }, ${more} }`,
   )
+const REMOTE = 'https://example.org/a.yaml'
 const OUTSIDE = service('10.4.0.53')
 const NFS = workload('volumes: [{ name: nas, nfs: { server: nas.lan, path: /media } }]')
 const [NVIDIA, INTEL] = [limit('nvidia.com/gpu'), limit('gpu.intel.com/i915')]
+const mount = (path: string): string => workload(`volumes: [{ name: device, hostPath: { path: '${path}' } }]`)
+const pinned = (node: string): string => workload(`nodeSelector: { kubernetes.io/hostname: '${node}' }`)
+const STICK = mount('/dev/serial/by-id/usb-stick')
+const [WITH_GPU, WITH_STICK] = [`${VM}, passthrough: [igpu]`, `${VM}, usb: [zigbee]`]
 const CILIUM = spec({ cni: 'kind: cilium, loadBalancer: { addresses: [10.4.0.200-10.4.0.210] }', components: '' })
 const K3S = spec({ kubernetes: 'distribution: k3s', components: '' })
 const PLUGIN = object(
@@ -114,8 +120,17 @@ describe('an app that needs what the cluster lacks', () => {
     ['no-nfs-client', 'kubernetes.packages', spec(), release('persistence: { media: { type: nfs, server: nas.lan } }')],
     ['no-device', 'components.gpu-device-plugin', spec(), NVIDIA],
     ['no-device', 'components.gpu-device-plugin', { ...spec(), [OTHER]: PLUGIN }, NVIDIA],
-    ['no-device', 'charts', spec({ charts: chart('nvidia-device-plugin') }), INTEL],
+    ['no-device', 'charts', spec({ machine: WITH_GPU, charts: chart('nvidia-device-plugin') }), INTEL],
     ['no-device', 'charts', spec(), limit('squat.ai/zigbee')],
+    ['no-device', 'usb', spec(), STICK],
+    ['no-device', 'usb', spec(), mount('/dev/ttyUSB0')],
+    ['no-device', 'usb', spec(), release('persistence: { usb: { type: hostPath, hostPath: /dev/ttyACM0 } }')],
+    ['no-device', 'usb', { ...spec(), [APP]: '', [K]: kustomization(['app.yaml', REMOTE]) }, STICK],
+    ['no-device', 'passthrough', spec(), mount('/dev/dri')],
+    ['no-device', 'passthrough', spec({ machine: WITH_STICK }), mount('/dev/dri/renderD128')],
+    ['no-device', 'passthrough', { ...spec(), [OTHER]: PLUGIN }, INTEL],
+    ['no-node', 'machines', spec(), pinned('w-1')],
+    ['no-node', 'machines', spec({ machine: HOST }), release('nodeSelector: { kubernetes.io/hostname: w-1 }')],
   ])('gets the warning %s, which names %s (%#)', async (code, setting, base, app) => {
     const found = await review(base, { [APP]: app })
     expect(found?.warnings).toMatchObject([{ code: `manifests.${code}`, file: APP, line: 1 }])
@@ -136,11 +151,7 @@ describe('an app that needs what the cluster lacks', () => {
     ['a variable', spec(), service('${DNS}')],
     ["the user's own pool", { ...spec(), [OTHER]: object('metallb.io/v1beta1 IPAddressPool', 'dns') }, OUTSIDE],
     ["the user's own load balancer", spec({ components: '', charts: chart('kube-vip') }), OUTSIDE],
-    [
-      'a remote base',
-      { ...spec(), [APP]: '', [K]: kustomization(['app.yaml', 'https://example.org/a.yaml']) },
-      OUTSIDE,
-    ],
+    ['a remote base', { ...spec(), [APP]: '', [K]: kustomization(['app.yaml', REMOTE]) }, OUTSIDE],
     [
       'a patch',
       {
@@ -160,6 +171,7 @@ describe('an app that needs what the cluster lacks', () => {
       release('service: { loadBalancerIP: 10.4.0.53 }', 'valuesFrom: [{ kind: Secret, name: a }]'),
     ],
     ['an imported cluster', IMPORTED, [OUTSIDE, NFS].join('---\n')],
+    ['a device in an imported cluster', IMPORTED, STICK],
     ['what the default branch already uses', { ...spec(), [OTHER]: INTEL.replace("'app'", "'old'") }, INTEL],
     ['nfs-common', spec({ kubernetes: 'distribution: kubeadm, packages: [nfs-common]' }), NFS],
     ['Longhorn, which installs it', spec({ components: 'longhorn: { replicas: 1 }' }), NFS],
@@ -173,7 +185,13 @@ describe('an app that needs what the cluster lacks', () => {
       }),
       NVIDIA,
     ],
-    ['a plugin in the manifests', { ...spec(), [OTHER]: PLUGIN }, INTEL],
+    ['a plugin in the manifests', { ...spec({ machine: WITH_GPU }), [OTHER]: PLUGIN }, INTEL],
+    ['a USB device', spec({ machine: WITH_STICK }), STICK],
+    ['a PCI device, which may be a USB controller', spec({ machine: WITH_GPU }), STICK],
+    ['a device that an existing host may have', spec({ machine: `${VM} }, { name: nuc, role: worker, ${NUC}` }), STICK],
+    ['another path', spec(), mount('/dev/drive')],
+    ['a node of the spec', spec(), pinned('cp-1')],
+    ['a variable as the node', spec(), pinned('${NODE}')],
     ['a plugin in `charts`', spec({ charts: chart('generic-device-plugin') }), limit('squat.ai/zigbee')],
     ['a limit of zero', spec(), limit('nvidia.com/gpu', 0)],
     ['a name that is not a resource', spec(), limit("'a`@ada/b'")],
@@ -189,7 +207,8 @@ describe('an app that needs what the cluster lacks', () => {
   })
 
   test('may be in `charts`, and is then checked against unchanged manifests', async () => {
-    const added = spec({ charts: chart('jellyfin', 'resources: { limits: { gpu.intel.com/i915: 1 } }') })
+    const charts = chart('jellyfin', 'resources: { limits: { gpu.intel.com/i915: 1 } }')
+    const added = spec({ machine: WITH_GPU, charts })
     expect(await warnings(spec(), added)).toMatchObject([{ code: 'manifests.no-device', file: SPEC, line: 13 }])
     expect(await warnings({ ...spec(), [OTHER]: PLUGIN }, added)).toEqual([])
     expect(await warnings(added, { [APP]: service('10.4.0.201') })).toEqual([])
