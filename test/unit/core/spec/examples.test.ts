@@ -19,13 +19,14 @@ test.each(['home', ...REFERENCE])('%s is valid', (name) => {
   expect(spec?.name).toBe(name)
 })
 
-test("the README's cluster is valid, and plans", () => {
+test("the README's cluster is valid, and plans without a warning", () => {
   const [, text = ''] = /^```yaml\n(.*?)^```/ms.exec(readFileSync(join(ROOT, 'README.md'), 'utf8')) ?? []
   const { spec, problems } = parse(text)
   expect(problems).toEqual([])
   const { plan, problems: refused } = planCluster(spec!, blueprint(spec!), noFacts('home'))
   expect(refused).toEqual([])
   expect(plan?.machines).toHaveLength(3)
+  expect(blueprint(spec!).advisories ?? []).toEqual([])
 })
 
 describe('the JSON schema', () => {
