@@ -41,7 +41,8 @@ describe('hosts with sudo-rs and the Rust coreutils', skipWithout(missingForComp
 
     await cluster.apply(spec, { ...ONE_APPROVAL, 'clusters/home/apps/ledger.yaml': ledgerApp('w-1') })
 
-    expect(await cluster.site.on(spec, 'w-1', 'sudo --version; sha256sum --version')).toMatch(/sudo-rs.*uutils/s)
+    const userland = await cluster.site.on(spec, 'w-1', 'sudo --version 2>&1; realpath "$(command -v sha256sum)"')
+    expect(userland).toMatch(/^sudo-rs .*\n\/usr\/bin\/coreutils$/)
     expect(await cluster.site.stepsLeft(spec)).toEqual([])
     await verifyCluster(cluster)
   })
