@@ -71,9 +71,10 @@ for (const runtime of ['containerd', 'cri-o']) {
       console.log(await cluster.checkout.run('slipway doctor home || true'))
     })
 
-    test('time slicing multiplies them', async () => {
+    test('time slicing multiplies them, and a running pod stays', async () => {
       await apply(`${GPUS}, sharing: { timeSlicing: 3 }`)
       await offers(MOCK.gpus * 3)
+      expect(await logOf('with-class')).toBe(`1\n${MOCK.model}`)
     })
 
     test('they are taken away and given back, and the driver stays', async () => {

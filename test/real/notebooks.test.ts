@@ -58,13 +58,12 @@ describe('JupyterHub with a mock GPU', skipWithout(missingForComponents(OPTIONS)
   }
 
   test('a pull request adds it, and a user signs in and runs a notebook', async () => {
-    const { kubectl, until } = cluster
     await createWithSops(cluster, specWith(BASE))
     await addWithSecrets(cluster, specWith(BASE + HUB))
-    await until('the hub', () => kubectl('rollout', 'status', '-n=jupyter', 'deployment/hub'), 300)
+    await cluster.until('the hub', () => cluster.kubectl('rollout', 'status', '-n=jupyter', 'deployment/hub'), 300)
     const ports = [{ port: 80, targetPort: 'http', nodePort: PORT }]
     const service = { spec: { ports } }
-    await kubectl(
+    await cluster.kubectl(
       'expose',
       '-n=jupyter',
       'deployment/proxy',
@@ -74,10 +73,10 @@ describe('JupyterHub with a mock GPU', skipWithout(missingForComponents(OPTIONS)
     )
     const origin = `http://${cluster.machine('w-1').address}:${PORT}`
     const password = atob(
-      await kubectl('get', 'secret', '-n=jupyter', 'jupyterhub-dummy', '-o=jsonpath={.data.password}'),
+      await cluster.kubectl('get', 'secret', '-n=jupyter', 'jupyterhub-dummy', '-o=jsonpath={.data.password}'),
     )
 
-    ada = await until('the sign-in', () => signIn(origin, 'ada', password))
+    ada = await cluster.until('the sign-in', () => signIn(origin, 'ada', password))
     await expect(signIn(origin, 'grace', 'guessed')).rejects.toThrow('/hub/login: HTTP 403')
     await start('without-a-gpu')
 
