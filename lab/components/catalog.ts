@@ -41,10 +41,10 @@ export const COMPONENT_ARTIFACTS: readonly Artifact[] = [
 export const COMPONENT_DIFFERENCES: readonly string[] = [
   'cert-manager has a main package of ours, without leader election, metrics, or the Vault and Venafi issuers.',
   'MetalLB is 0.16.2 under the tag v0.16.1, without FRR.',
-  'Traefik is 3.7.1 from conda-forge under the tag v3.7.11.',
+  'Traefik is 3.7.1 from conda-forge under the tag v3.7.13.',
   'The PostgreSQL image has 18.4 from conda-forge on Debian 12, without Barman or additional extensions.',
   "Tailscale's test control server has a main package of ours, and tailscaled uploads no logs and maps no ports.",
-  'Valkey is 8.1.1 from Debian 13 under the tag 8.1.4-alpine, with glibc instead of musl.',
+  'Valkey is 8.1.1 from Debian 13 under the tag 8.1.10-alpine, with glibc instead of musl.',
   'The rclone image has the build of conda-forge and the busybox of Debian, and no CA certificates.',
   'Velero is 1.18.3 under the tag v1.18.4, with a newer k8s.io/cli-runtime, and without restic.',
   'The Prometheus operator is 0.93.0, Prometheus has no web UI and discovers only Kubernetes, and Alertmanager and node-exporter are those of Debian 13.',

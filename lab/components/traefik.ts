@@ -4,7 +4,7 @@ import type { ImageSet } from './image-set.ts'
 import { condaTree } from './trees.ts'
 
 /** The `appVersion` of the chart that the component pins. */
-const TAG = 'v3.7.11'
+const TAG = 'v3.7.13'
 
 const proxy = condaTree('traefik', '3.7.1')
 

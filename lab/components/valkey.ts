@@ -13,6 +13,6 @@ export const valkey: ImageSet = {
     const tree = join(folderOf(server), 'root')
     const applets = (await runCommand(join(tree, 'usr/bin/busybox'), '--list')).trim().split('\n')
     const files = Object.fromEntries(applets.map((name) => [`opt/bin/${name}`, { link: '/usr/bin/busybox' }]))
-    return [{ reference: 'docker.io/valkey/valkey:8.1.4-alpine', layers: [{ tree, files, writable: ['tmp'] }] }]
+    return [{ reference: 'docker.io/valkey/valkey:8.1.10-alpine', layers: [{ tree, files, writable: ['tmp'] }] }]
   },
 }

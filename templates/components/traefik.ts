@@ -16,7 +16,7 @@ import { at, defineComponent, incompatible, type ValidationContext } from './sha
 import { componentSchema } from './shared/fields.ts'
 import { knownCluster } from './shared/known-cluster.ts'
 
-const CHART: Chart = { name: 'traefik', repository: 'https://traefik.github.io/charts', version: '41.3.0' }
+const CHART: Chart = { name: 'traefik', repository: 'https://traefik.github.io/charts', version: '41.5.0' }
 
 const tcpEntry = z.strictObject({
   name: dnsLabel.describe('Name of the entry point.'),

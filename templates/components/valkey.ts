@@ -10,7 +10,7 @@ import { claim } from './shared/storage.ts'
 const schema = componentSchema('Valkey, a Redis-compatible key-value store.', {
   version: z
     .string()
-    .regex(/^(?:[89]|[1-9][0-9])\.[0-9]+\.[0-9]+$/, 'must be an exact version from 8.0.0 on, such as 8.1.4')
+    .regex(/^(?:[89]|[1-9][0-9])\.[0-9]+\.[0-9]+$/, 'must be an exact version from 8.0.0 on, such as 8.1.10')
     .optional()
     .describe('Valkey version. Defaults to the one that this release pins. An older major may not read stored data.'),
   ...databaseFields,
@@ -38,7 +38,7 @@ export const valkey = defineComponent('valkey', {
   render: (_spec, settings) => [renderServer(settings)],
 })
 
-const VERSION = '8.1.4'
+const VERSION = '8.1.10'
 const PORT = 6379
 /** The image's UID. */
 const USER = 999

@@ -204,9 +204,7 @@ describe('storage', () => {
 
   test('Velero copies files, and snapshots Longhorn volumes if it can', () => {
     const schedule = (changes: Changes) => ({ source: { values: { schedules: { volumes: changes } } } })
-    const fixed = { 'components.traefik.version': '41.5.0' }
     const files = built({
-      ...fixed,
       'backup.volumes.schedule': '0 3 * * 7',
       'backup.volumes.values': { upgradeCRDs: false },
     })
@@ -218,7 +216,7 @@ describe('storage', () => {
       source: { values: { upgradeCRDs: false } },
     })
     expect(files.advisories).toMatchObject([{ what: expect.stringContaining('only while its server runs') }])
-    const snapshots = built({ ...LONGHORN, ...fixed, 'components.jupyterhub.home.class': 'longhorn' })
+    const snapshots = built({ ...LONGHORN, 'components.jupyterhub.home.class': 'longhorn' })
     expect(snapshots.component('velero')).toMatchObject(schedule({ template: { snapshotMoveData: true } }))
     expect(snapshots.advisories).toEqual([])
   })

@@ -63,9 +63,9 @@ test.each([
 
 test('no raised default has a known fault', () => {
   const backup = 'backup: { volumes: { s3: { endpoint: "https://s3.example.org", bucket: volumes, secret: s3 } } }'
-  const components = `${WEB}, longhorn: { default: true }, rancher: { host: r.example.org }, authentik: { host: a.example.org, storage: { size: 5Gi } }, jupyterhub: { auth: dummy }`
+  const components = `${WEB}, longhorn: { default: true }, rancher: { host: r.example.org }, authentik: { host: a.example.org, storage: { size: 5Gi } }, jupyterhub: { auth: dummy }, valkey: {}`
   const { bundle } = blueprint(parse(built({ components, rest: backup })))
-  for (const name of ['authentik', 'jupyterhub', 'longhorn', 'rancher', 'velero'])
+  for (const name of ['authentik', 'jupyterhub', 'longhorn', 'rancher', 'traefik', 'valkey', 'velero'])
     expect(knownFault(name, markedVersion(bundle, name) ?? '0')).toBeUndefined()
 })
 
@@ -73,6 +73,7 @@ test('a pinned version with a fault gets a warning that names the fix', () => {
   const pinned = parse(built({ components: 'longhorn: { version: 1.12.1 }' }))
   expect(warnings(pinned)).toMatch(/1\.12\.1 can lose acknowledged writes.*to 1\.12\.2\. That restarts/)
   expect(warnings(parse(built({ components: 'longhorn: {}' })))).toBe('')
+  expect(warnings(parse(built({ components: 'valkey: { version: 8.1.4 }' })))).toContain('version` to 8.1.10')
 })
 
 test.each<[string, string, (version: string) => Parameters<typeof built>[0]]>([
@@ -83,12 +84,6 @@ test.each<[string, string, (version: string) => Parameters<typeof built>[0]]>([
     '1.19.6',
     (version) => ({ kubernetes: 'version: 1.35, runtime: crio', cni: `cilium, ${version || 'version: 1.19'}` }),
   ],
-  [
-    'components.traefik.version',
-    '41.5.0',
-    (version) => ({ components: WEB.replace('traefik: {}', `traefik: { ${version} }`) }),
-  ],
-  ['components.valkey.version', '8.1.10', (version) => ({ components: `valkey: { ${version} }` })],
 ])('a default with a fault gets a warning until `%s` is %s', (setting, fix, settings) => {
   expect(warnings(parse(built(settings(''))))).toContain(`Set \`${setting}\` to ${fix}. That restarts`)
   expect(warnings(parse(built(settings(`version: ${fix}`))))).toBe('')
