@@ -6,4 +6,4 @@ resources: [namespace.yaml, app.yaml]
 images:
   - name: slipway
     newName: registry.example/slipway
-    newTag: 0.3.0
+    newTag: 0.4.0
