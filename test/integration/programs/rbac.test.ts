@@ -1,6 +1,6 @@
 import { globSync, mkdtempDisposableSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { openLocalApi } from '../../../lab/controllers/local-api.ts'
@@ -39,17 +39,12 @@ const core = (kind: string, metadata: KubeObject['metadata'], fields: object = {
   ...fields,
 })
 
-/** The manifests of the page, by heading. */
-const sections = new Map(
-  readFileSync('docs/reference/rbac.md', 'utf8')
-    .split(/^## /m)
-    .flatMap((text) => {
-      const manifest = /^```yaml\n(.*?)^```$/ms.exec(text)?.[1]
-      return manifest === undefined ? [] : [[text.slice(0, text.indexOf('\n')), objectsIn(manifest)] as const]
-    }),
+/** The manifests in `deploy/rbac`, by file name. */
+const roles = new Map(
+  globSync('deploy/rbac/*.yaml').map((file) => [basename(file, '.yaml'), objectsIn(readFileSync(file, 'utf8'))]),
 )
 
-test('each section of the RBAC page is enough for its use, which names a missing permission without it', async () => {
+test('each RBAC file is enough for its use, which names a missing permission without it', async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), 'slipway-rbac-'))
   await using api = await openLocalApi('127.0.0.1', directory.path, {
     etcd: program('etcd'),
@@ -63,7 +58,7 @@ test('each section of the RBAC page is enough for its use, which names a missing
       (await api.call('PATCH', `${path}?fieldManager=flux&force=true`, object, 'application/apply-patch+yaml')).body,
     ).not.toHaveProperty('code')
 
-  await admin.apply(sections.get('ServiceAccount')!)
+  await admin.apply(roles.get('service-account')!)
   const token = async () =>
     valueAt(
       await admin.get({ apiVersion: 'v1', kind: 'Secret', namespace: 'slipway-system', name: 'slipway-token' }),
@@ -79,10 +74,10 @@ test('each section of the RBAC page is enough for its use, which names a missing
     return out
   }
 
-  const tested = new Set(['ServiceAccount'])
+  const tested = new Set(['service-account'])
   /** Waits until the authorizer has caught up with the roles. It answers for the first verb of each role's last rule. */
-  const setGranted = async (section: string, granted: boolean) => {
-    const objects = sections.get(section)!
+  const setGranted = async (file: string, granted: boolean) => {
+    const objects = roles.get(file)!
     // `admin` applies as Slipway, which would make a namespace Slipway's own.
     for (const object of objects.filter(({ kind }) => granted && kind === 'Namespace'))
       await userApplies(`/api/v1/namespaces/${object.metadata.name}`, object)
@@ -107,11 +102,11 @@ test('each section of the RBAC page is enough for its use, which names a missing
       await expect.poll(async () => valueAt((await review()).body, 'status', 'allowed')).toBe(granted)
     }
   }
-  const grant = async (section: string, missing: string | RegExp, use: () => Promise<unknown>) => {
+  const grant = async (file: string, missing: string | RegExp, use: () => Promise<unknown>) => {
     await expect(use()).rejects.toThrow(missing)
-    await setGranted(section, true)
+    await setGranted(file, true)
     await use()
-    tested.add(section)
+    tested.add(file)
   }
   const grantOnce = async (...args: Parameters<typeof grant>) => {
     await grant(...args)
@@ -122,7 +117,7 @@ test('each section of the RBAC page is enough for its use, which names a missing
   site.spec({ gitops: { engine: 'flux', secrets: { sops: true } } })
   const flux = crds('flux/*_{kustomizations,gitrepositories,helmreleases}.yaml')
   const key = await newAgeKey()
-  await grantOnce('Install an engine', 'get configmaps in namespace slipway-system', async () => {
+  await grantOnce('install-an-engine', 'get configmaps in namespace slipway-system', async () => {
     for (const step of ['install-engine', 'point-engine', 'install-engine', 'point-engine'] as const)
       await site.perform(step, [...flux, core('ServiceAccount', { name: 'controller' })])
     await userApplies('/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations/flux-system', {
@@ -150,7 +145,7 @@ test('each section of the RBAC page is enough for its use, which names a missing
     })
   }
 
-  await grantOnce('Import', /permission to list \S+ cluster-wide/, () =>
+  await grantOnce('import', /permission to list \S+ cluster-wide/, () =>
     surveyCluster({ file: join(site.folder, 'kubeconfig') }, undefined),
   )
 
@@ -199,7 +194,7 @@ test('each section of the RBAC page is enough for its use, which names a missing
         verifyCluster({ lan, found: () => undefined, progress: () => undefined, signal: new AbortController().signal }),
       { clock },
     )
-  await grantOnce('Verify', 'get namespaces in namespace slipway-verify', verify)
+  await grantOnce('verify', 'get namespaces in namespace slipway-verify', verify)
   for (const [apiVersion, kind] of [
     ['apps/v1', 'DaemonSet'],
     ['v1', 'Pod'],
@@ -209,7 +204,7 @@ test('each section of the RBAC page is enough for its use, which names a missing
     await expect.poll(() => admin.list(apiVersion, kind, { namespace: VERIFY.name })).toEqual([])
   expect(await admin.get(VERIFY)).toHaveProperty('status.phase', 'Active')
 
-  await grant('Status', 'get configmaps in namespace slipway-system', async () => {
+  await grant('status', 'get configmaps in namespace slipway-system', async () => {
     await run('apply home --yes')
     expect(await run('status')).toMatch(/talos-1.*Flux: ready at ccccccc/s)
     expect((await site.run('doctor')).out).toContain('Flux has applied ccccccc')
@@ -229,20 +224,20 @@ test('each section of the RBAC page is enough for its use, which names a missing
     { apiVersion: 'networking.k8s.io/v1', kind: 'Ingress', metadata, spec: { rules } },
   ])
   expect(await run('status')).toContain('Apps are missing: the runner may not list StatefulSet, DaemonSet')
-  await grantOnce('Watch', 'lacks the permission to list', async () => {
+  await grantOnce('watch', 'lacks the permission to list', async () => {
     await site.withLan((lan) => readSnapshot(lan, 'default'))
     const out = await run('status')
     expect(out).toMatch(/default\/web +degraded +0\/1 ready +web:1 +http:\/\/web\.lan\n/)
     expect(out).not.toContain('may not list')
   })
-  await grantOnce('Sync', 'patch gitrepositories.source.toolkit.fluxcd.io in namespace flux-system', () =>
+  await grantOnce('sync', 'patch gitrepositories.source.toolkit.fluxcd.io in namespace flux-system', () =>
     run('sync home --no-wait'),
   )
-  await grantOnce('Dry runs', 'dry-run ConfigMap, Service, Deployment, Ingress', async () => {
+  await grantOnce('dry-runs', 'dry-run ConfigMap, Service, Deployment, Ingress', async () => {
     const [finding] = await site.withLan((lan) => dryRunFindings('home', lan))
     if (finding?.state !== 'fine') throw new Error(finding?.what)
   })
-  await grantOnce('Rotate keys', 'list gitrepositories.source.toolkit.fluxcd.io cluster-wide', () =>
+  await grantOnce('rotate-keys', 'list gitrepositories.source.toolkit.fluxcd.io cluster-wide', () =>
     site.withLan(async (lan) => {
       const kube = await lan.kube()
       const mirror = { fetch: async () => COMMIT, isAncestor: async () => true } as unknown as GitMirror
@@ -255,7 +250,7 @@ test('each section of the RBAC page is enough for its use, which names a missing
   )
 
   site.spec({ gitops, storage: { retainDeleted: '7d' } })
-  await grant('Retain volumes', 'patch persistentvolumes cluster-wide', () => run('apply home --yes'))
+  await grant('retain-volumes', 'patch persistentvolumes cluster-wide', () => run('apply home --yes'))
   await admin.delete(CLAIM)
   await expect
     .poll(() => admin.get({ apiVersion: 'v1', kind: 'PersistentVolume', name: 'first' }))
@@ -274,8 +269,8 @@ test('each section of the RBAC page is enough for its use, which names a missing
     ),
   ])
   expect((await site.run('apply home --yes')).err).toContain('retaining the released volume first')
-  await grant('Restore volumes', 'get namespaces in namespace default', () => run('volumes restore home first --yes'))
+  await grant('restore-volumes', 'get namespaces in namespace default', () => run('volumes restore home first --yes'))
   expect(await admin.get(CLAIM)).toHaveProperty('spec.volumeName', 'first')
 
-  expect(tested).toEqual(new Set(sections.keys()))
+  expect(tested).toEqual(new Set(roles.keys()))
 })
