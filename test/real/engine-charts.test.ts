@@ -81,22 +81,27 @@ const ENGINES = [
     keep: { 'argocd.argoproj.io/sync-options': 'Prune=false,Delete=false' },
     units: '/apis/argoproj.io/v1alpha1/applications',
     alsoRetains: [OLD_SECRET, UNINSTALLED_CRD],
+    // Deleting the Application would run the chart's delete hooks.
+    keptUnits: ['kept'],
   },
   {
     engine: 'fleet',
     keep: { 'helm.sh/resource-policy': 'keep' },
     units: '/apis/fleet.cattle.io/v1alpha1/bundledeployments',
     alsoRetains: [UNINSTALLED_CRD],
+    keptUnits: [],
   },
   {
     engine: 'flux',
     keep: { 'kustomize.toolkit.fluxcd.io/prune': 'disabled' },
     units: '/apis/kustomize.toolkit.fluxcd.io/v1/kustomizations',
     alsoRetains: [OLD_SECRET],
+    keptUnits: [],
   },
 ] as const
 
-describe.each(ENGINES)('charts with the real $engine', skipWithout(lacking), ({ engine, keep, units, alsoRetains }) => {
+describe.each(ENGINES)('charts with the real $engine', skipWithout(lacking), (kind) => {
+  const { engine, keep, units, alsoRetains, keptUnits } = kind
   let site: EngineEnvironment
   let missing: string | undefined
   let folder: string
@@ -174,9 +179,10 @@ describe.each(ENGINES)('charts with the real $engine', skipWithout(lacking), ({ 
     const added = [core('default', 'secrets/new-app'), core('default', 'secrets/new')]
     await expect.poll(async () => Object.keys(await existing(added)), WAIT).toEqual(added)
     await expect.poll(() => existing(deleted), WAIT).toEqual({})
-    const removedUnits = async () => (await unitNames()).filter((name) => /kept|pruned|valkey|namespaces/.test(name))
-    await expect.poll(removedUnits, WAIT).toEqual([])
+    const unitsLeft = async () => (await unitNames()).filter((name) => /kept|pruned|valkey|namespaces/.test(name))
+    await expect.poll(unitsLeft, WAIT).toEqual(keptUnits)
     await setTimeout(UNINSTALL_MS)
     expect(await existing(retained)).toEqual(before)
+    expect(await unitsLeft()).toEqual(keptUnits)
   })
 })
