@@ -164,7 +164,7 @@ describe('long-term operation of a cluster, following the guides', skipWithout(m
     await site.machines.destroy('pve/402')
     site.proxmox.control.removeVm(402)
     const [look = ''] = codeBlocks('add-resize-remove-nodes.md', 'sh')
-    expect(await checkout.run(look)).toContain('→ slipway plan home')
+    expect(await checkout.run(look)).toMatch(/home has drifted[^]*w-1: recreated on pve1[^]*→ Run `slipway apply home`/)
     const start = performance.now()
     const { plan, run } = await applyAgain(site, pull)
     expect(plan).toContain('w-1: recreated on pve1')
