@@ -40,12 +40,15 @@ function writtenByHelm(index: string, chart: string): Entries | undefined {
   if (start < 0)
     return [' ', '"', "'"].some((quote) => index.includes(`${quote}${chart}${quote.trim()}:`)) ? undefined : new Map()
   const [section = ''] = index.slice(start + heading.length - 1).split(/\n(?: {2})?[^\s-]/, 1)
-  const entries = section.split('\n  - ').flatMap((entry) => {
+  const entries = new Map<string, () => unknown>()
+  for (const entry of section.split('\n  - ').slice(1)) {
     const text = `    ${entry}`
     const version = /^ {4}version: ["']?([^"'\s]+)/m.exec(text)?.[1]
-    return version === undefined ? [] : [[version, () => parseManifest(text).documents[0]?.value] as const]
-  })
-  return new Map(entries)
+    // Helm did not write this entry, which may be in flow style.
+    if (version === undefined) return undefined
+    entries.set(version, () => parseManifest(text).documents[0]?.value)
+  }
+  return entries
 }
 
 /** `undefined` for an empty index, which a server may show to those without credentials. */

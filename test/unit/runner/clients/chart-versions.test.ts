@@ -30,8 +30,10 @@ describe('a repository index', () => {
     `  - dependencies:\n    - name: common\n      version: 9.9.9\n    description: |\n      a\n\n      b\n    digest: ab\n    urls:\n    - ${name}-${version}.tgz\n    version: ${version}\n`
   const written = `apiVersion: v1\nentries:\n  api:\n${entry('api', '5.0.0')}  web:\n${entry('web', '1.0.0')}${entry('web', '1.1.0')}  www:\n${entry('www', '3.0.0')}generated: now\n`
   const json = JSON.stringify({ entries: { web: [{ version: '1.1.0', digest: 'ab', urls: ['web-1.1.0.tgz'] }] } })
+  const flow = 'entries:\n  web:\n  - { version: 1.1.0, digest: ab, urls: [web-1.1.0.tgz] }\n'
+  const mixed = `${flow}${entry('web', '1.0.0')}`
 
-  test.each([written, json])('gives the highest version of the chart that is asked for', (index) => {
+  test.each([written, json, flow, mixed])('gives the highest version of the chart that is asked for', (index) => {
     expect(indexEntry(index, 'web', '*')).toEqual({ url: 'web-1.1.0.tgz', digest: 'ab' })
     expect(indexEntry(index, 'web', '9.9.9')).toBe('unlisted')
     expect(indexEntry(index, 'db', '*')).toBe('unlisted')
